@@ -28,6 +28,7 @@ const PARTS: &[&str] = &[
     "thrash-isolation",
     "thrash-fencing",
     "thrash-host",
+    "thrash-doctor",
     "thrash-compare",
     "verdicts",
     "upgrade",

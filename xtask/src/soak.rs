@@ -44,7 +44,7 @@ const DIFFER: [(&str, &[&[&str]]); 5] = [
 ];
 
 /// Parts with the thrash, and the arguments of their runs.
-const THRASH: [(&str, &[&str]); 14] = [
+const THRASH: [(&str, &[&str]); 15] = [
     ("drill-16", &["--part drill --release 16"; 10]),
     ("drill-18", &["--part drill --release 18"; 10]),
     ("drill-20", &["--part drill --release 20"; 10]),
@@ -56,6 +56,7 @@ const THRASH: [(&str, &[&str]); 14] = [
     ("thrash-fencing-20", &["--part fencing --release 20"]),
     ("thrash-stretch", &["--part mixed --stretch"; 2]),
     ("thrash-domains", &["--part host-domains --runs 1"]),
+    ("thrash-doctor", &["--part doctor"]),
     ("thrash-isolation", &["--part isolation"]),
     ("thrash-host", &["--part host --runs 1", "--part host-guards", "--part host-load"]),
     (

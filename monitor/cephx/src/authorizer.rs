@@ -94,19 +94,20 @@ impl Authorizer {
         Ok(Self::new(grant::issue_ticket(view, owner, EntityType::Mgr, &secret.key, rng)?, GlobalId(0), rng))
     }
 
-    /// Creates an authorizer for a monitor's connection to an OSD. An OSD rejects a ticket without caps, so it has one
-    /// for objects that do not exist.
+    /// Creates an authorizer for a monitor's connection to an OSD, with these OSD caps.
     ///
     /// # Errors
     /// When the auth database has no rotating secret of the OSDs.
-    pub fn for_osd(view: &AuthView, wall: UTime, rng: &mut dyn CryptoRng) -> Result<Self, Rejection> {
+    pub fn for_osd(
+        view: &AuthView,
+        caps: &str,
+        wall: UTime,
+        rng: &mut dyn CryptoRng,
+    ) -> Result<Self, Rejection> {
         let secret = view.rotating.get(&EntityType::Osd).and_then(|secrets| secrets.current(wall));
         let (_, secret) = secret.ok_or(Rejection::NoServiceSecret)?;
         let owner = Owner { entity: &EntityName::mon(), global_id: GlobalId(0), wall };
-        let caps = TicketCaps {
-            allow_all: false,
-            caps: String::from("allow r object_prefix moncluster_probe").to_bytes(),
-        };
+        let caps = TicketCaps { allow_all: false, caps: String::from(caps).to_bytes() };
         Ok(Self::new(
             grant::issue_with_caps(view, owner, (EntityType::Osd, caps), &secret.key, rng)?,
             GlobalId(0),

@@ -60,10 +60,10 @@ pub(crate) enum Ctl {
         #[command(flatten)]
         endpoint: Endpoint,
     },
-    /// Show why monitors are out of quorum or in trouble, and what to do
+    /// Show why monitors are out of quorum or in trouble, why I/O is stalled, and what to do
     ///
-    /// A running monitor examines itself and each peer, and reads the size of its store. Needs no quorum. Exits with 1 if
-    /// there is a finding.
+    /// A running monitor examines itself and each peer, and reads the size of its store. That needs no quorum. With a quorum
+    /// it also asks the OSDs which of them stalls I/O. Changes nothing. Exits with 1 if there is a finding or a culprit.
     #[command(after_help = "Examples:\n  mon doctor\n  mon doctor --mon a -o json")]
     Doctor {
         #[command(flatten)]

@@ -227,13 +227,11 @@ bugs! {
     MdsNotTold,
     /// `service/fs/pending.rs`: the FSMap skips an epoch.
     FsEpochSkipped,
-    /// `operations/daemon_watch.rs`: a daemon that closes its session counts as dead.
-    ClosedSessionProvesDeath,
-    /// `operations/daemon_watch.rs`: a daemon behind a network partition counts as dead.
+    /// `service/hosts/exits.rs`: a daemon behind a network partition counts as dead.
     TimeoutProvesDeath,
-    /// `operations/daemon_watch.rs`: a refused connection counts although the address never accepted one.
+    /// `service/hosts/exits.rs`: a refused connection counts although the address never accepted one.
     FirewallProvesDeath,
-    /// `operations/daemon_watch.rs`: one member's refused connection is enough.
+    /// `service/hosts/exits.rs`: one member's refused connection is enough.
     OneRefusalProvesDeath,
     /// `service/hosts/watch.rs`: a silent host fails although its OSDs may hold a longer read lease.
     HostFailsWithinLease,
@@ -241,8 +239,10 @@ bugs! {
     FlappingHostFails,
     /// `service/hosts/votes.rs`: a host fails although only one member has lost it.
     OneVoteFailsHost,
-    /// `service/hosts/verdict.rs`: hosts of several failure domains fail early together.
+    /// `service/hosts/guards.rs`: hosts of several failure domains fail early together.
     SeveralHostsFail,
+    /// `service/hosts/witness.rs`: a valid read lease counts as expired.
+    ValidLeaseIgnored,
     /// `consensus/disks.rs`: timeouts do not grow with disk sync latency.
     SlowDisksTimeOut,
     /// `consensus/hung_disk.rs`: a member whose disk is hung stays in the quorum.
@@ -322,7 +322,6 @@ impl Bug {
                 | Self::RankStaysFailed
                 | Self::MdsNotTold
                 | Self::FsEpochSkipped
-                | Self::ClosedSessionProvesDeath
                 | Self::TimeoutProvesDeath
                 | Self::FirewallProvesDeath
                 | Self::OneRefusalProvesDeath
@@ -330,6 +329,7 @@ impl Bug {
                 | Self::FlappingHostFails
                 | Self::OneVoteFailsHost
                 | Self::SeveralHostsFail
+                | Self::ValidLeaseIgnored
         )
     }
 

@@ -15,12 +15,12 @@ use mon_types::id::{GlobalId, Rank};
 use mon_types::kv::Transaction;
 use mon_types::kv_delta::StoredKvDelta;
 use mon_types::log::StoredLog;
-use mon_types::message::{DaemonProbe, Envelope};
+use mon_types::message::Envelope;
 
 use crate::budget::Budget;
 pub use crate::command::reply::CommandReply;
 pub use crate::halt::Halt;
-use crate::host_probe::{HostWatch, LeaseProbe};
+use crate::host_probe::{DaemonWatch, HostWatch, LeaseProbe};
 pub use crate::ids::WriteId;
 use crate::ids::{RequestId, SessionId};
 use crate::job::Job;
@@ -75,8 +75,8 @@ pub enum Effect {
     RenewPeer { peer: AddrVec },
     /// Use the connection to the active manager.
     Mgr(Box<MgrEffect>),
-    /// Connect to the address of a manager or MDS, then report `Event::DaemonProbed`.
-    ProbeDaemon(DaemonProbe),
+    /// From now on, hold a connection to exactly these daemons, and report `Event::DaemonProbed`.
+    WatchDaemons(Arc<DaemonWatch>),
     /// From now on, probe exactly these hosts, and report `Event::HostProbed`.
     WatchHosts(Arc<HostWatch>),
     /// Ask these OSDs, then report one `Event::LeasesProbed`.

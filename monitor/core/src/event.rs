@@ -10,12 +10,12 @@ use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::{EntityName, EntityType};
 use mon_types::health::Severity;
 use mon_types::id::GlobalId;
-use mon_types::message::{DaemonProbe, Envelope};
+use mon_types::message::Envelope;
 use mon_types::release::Release;
 
 use crate::command::parsed::Parsed;
 use crate::config::Config;
-use crate::host_probe::{LeaseState, Silence};
+use crate::host_probe::{LeaseReplies, Silence};
 use crate::ids::WriteId;
 pub use crate::ids::{RequestId, SessionId};
 use crate::job::Computed;
@@ -66,13 +66,14 @@ pub enum Event {
     /// An event on a connection to the manager.
     Mgr { connection: ConnectionId, event: MgrEvent },
 
-    /// The result of an `Effect::ProbeDaemon`.
-    DaemonProbed { probe: DaemonProbe, result: ProbeResult },
+    /// The state of a daemon of `Effect::WatchDaemons`. `Alive` holds until the next report, and the others are repeated
+    /// at least once a second.
+    DaemonProbed { gid: GlobalId, addrs: AddrVec, result: ProbeResult },
     /// A host of `Effect::WatchHosts` has answered (`None`), or is silent. Silence is reported from 1 s on, at least
     /// twice a second.
     HostProbed { ip: IpAddr, silence: Option<Silence> },
-    /// The greatest answer to an `Effect::ProbeLeases`.
-    LeasesProbed(LeaseState),
+    /// The replies to each probe of an `Effect::ProbeLeases`.
+    LeasesProbed(Vec<LeaseReplies>),
 
     /// A handshake needs a new global ID. The reply is `Effect::GlobalId`.
     GlobalIdRequested { request: RequestId },
@@ -121,14 +122,14 @@ pub struct LocalCheck {
     pub detail: String,
 }
 
-/// The result of a test connection to the address of a manager or MDS.
+/// The result of a connection to the address of a manager or MDS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProbeResult {
     /// A Ceph daemon responds, and nothing indicates that it is a different one.
     Alive,
     /// The connection is refused, or another process responds.
     Gone,
-    /// A timeout, or any other error.
+    /// The connection has ended, timed out, or failed in another way.
     Unknown,
 }
 

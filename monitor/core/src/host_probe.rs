@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use mon_osdmap::placement::PgMember;
 use mon_types::addr::AddrVec;
-use mon_types::id::MapEpoch;
+use mon_types::id::{GlobalId, MapEpoch};
 
 /// The hosts to probe. A host is one IP address.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,6 +16,9 @@ pub struct HostWatch {
     /// The shortest silence that matters. It sets the rate of probes.
     pub timeout: Duration,
 }
+
+/// The managers and MDS daemons to hold a connection to.
+pub type DaemonWatch = BTreeMap<GlobalId, AddrVec>;
 
 /// The time for which a host's kernel has answered no probe.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -35,13 +38,17 @@ pub struct LeaseProbe {
     /// The OSD's public addresses.
     pub addrs: AddrVec,
     pub epoch: MapEpoch,
+    /// How many pairs of requests to send, 0.1 s apart.
+    pub pairs: u8,
 }
 
-/// An OSD's answer to a [`LeaseProbe`]. Of several answers, the greatest counts.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LeaseState {
-    #[default]
-    Unknown,
-    Expired,
-    Renewed,
+/// Which of a pair of requests an OSD has answered first (`mon_types::message::osd_op`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FirstReply {
+    /// The request that needs the lease, with this result.
+    Leased(i32),
+    Unleased,
 }
+
+/// The replies to all pairs of a [`LeaseProbe`]. It is empty after any failure or timeout.
+pub type LeaseReplies = Vec<FirstReply>;

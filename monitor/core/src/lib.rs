@@ -31,6 +31,7 @@ pub mod inventory;
 pub mod mkfs;
 pub mod now;
 pub mod restore;
+pub mod stall;
 
 pub use consensus::sync::force_sync;
 pub use consensus::{is_fenced, request_fence};

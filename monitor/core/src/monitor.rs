@@ -164,12 +164,12 @@ fn route(
             operations.mgr_event(cx, connection, event);
             Ok(())
         }
-        Event::DaemonProbed { probe, result } => {
-            operations.daemon_probed(cx, probe, result);
+        Event::DaemonProbed { gid, addrs, result } => {
+            operations.daemon_probed(cx, gid, &addrs, result);
             Ok(())
         }
-        Event::LeasesProbed(state) => {
-            operations.leases_probed(cx, state);
+        Event::LeasesProbed(replies) => {
+            operations.leases_probed(cx, &replies);
             Ok(())
         }
         Event::HostProbed { ip, silence } => {

@@ -21,7 +21,6 @@ mod client;
 mod client_timeouts;
 mod clock;
 mod command_trace;
-mod daemon_watch;
 mod digest;
 mod failure_maps;
 mod failure_reports;
@@ -43,6 +42,7 @@ mod peer;
 mod peering;
 mod pending_bytes;
 mod prepare;
+mod probes;
 mod propose;
 mod publish;
 mod quorum_timeout;
@@ -52,6 +52,7 @@ mod reply_cache;
 mod restarts;
 mod scan;
 mod scores;
+mod shutdown;
 mod submit;
 mod subscribe;
 mod tell;
@@ -83,11 +84,10 @@ use crate::event::{DiskUse, LocalCheck, RequestId};
 use crate::now::Now;
 use crate::quorum::{ConsensusCommand, QuorumView, ScrubReport};
 use crate::service::config::ConfigDb;
-use crate::service::fs::Fs;
 use crate::service::health::{self, Health};
 use crate::service::mgr::Mgr;
 use crate::service::osd::Osd;
-use crate::service::{Service, State, auth, log, monmap};
+use crate::service::{Service, State, auth, hosts, log, monmap};
 use crate::status::Status;
 
 /// Counters that are exported from startup, even while they are zero.
@@ -114,7 +114,8 @@ pub struct Operations {
     peering: peering::Peering,
     restarts: restarts::Restarts,
     client_timeouts: client_timeouts::ClientTimeouts,
-    daemon_watch: daemon_watch::DaemonWatch,
+    /// When a delayed shutdown begins.
+    shutdown_at: Option<Duration>,
     failure_reports: failure_reports::FailureReports,
     last_failure: failure_maps::LastFailure,
     /// The time at which lagging subscribers are sent their next OSD maps.
@@ -199,7 +200,7 @@ impl Operations {
             batch_delay: batch_delay::BatchDelay::default(),
             pacer: pacing::Pacer::default(),
             client_timeouts: client_timeouts::ClientTimeouts::default(),
-            daemon_watch: daemon_watch::DaemonWatch::default(),
+            shutdown_at: None,
             failure_reports: failure_reports::FailureReports::default(),
             last_failure: failure_maps::LastFailure::default(),
             next_backlog: None,
@@ -284,9 +285,6 @@ impl Operations {
             self.highest_tids.clear();
         }
         self.abandon_overtaken_value(cx);
-        if changed.contains(&Mgr::NAME) || changed.contains(&Fs::NAME) {
-            self.watch_daemons(cx);
-        }
         if changed.contains(&Health::NAME) {
             self.send_digests(cx);
         }
@@ -359,7 +357,6 @@ impl Operations {
         }
         self.resubmit_pending(cx);
         self.resend_failure_reports(cx);
-        self.restart_daemon_watch(cx);
         self.restart_client_timeouts(cx);
         self.read_old_maps(cx);
         self.notify_subscribers(cx, |_| true)
@@ -368,7 +365,7 @@ impl Operations {
     /// Handles a quorum that continues without a failed member. Operations in flight are not affected.
     pub fn quorum_changed(&mut self, cx: &mut Cx<'_>, view: &QuorumView) {
         self.state.quorum = Some(view.clone());
-        self.recount_refusals(cx);
+        hosts::count_refusals(&mut self.state.local_context(cx));
         self.state.upkeep_due = true;
     }
 
@@ -418,7 +415,6 @@ impl Operations {
             Some(_) => self.state.upkeep_due = true,
             None => self.expire_waiting_operations(cx),
         }
-        self.probe_daemons_again(cx);
         self.trim_failure_reports();
         self.update_client_timeouts(cx);
         self.state.tick(cx);
@@ -446,7 +442,7 @@ impl Operations {
             self.restarts_deadline(),
             self.next_backlog,
             self.resume_at,
-            self.daemon_watch.shutdown_at,
+            self.shutdown_at,
             self.mgr.deadline(),
         ]
         .into_iter()

@@ -1,17 +1,23 @@
-//! `mon doctor`: why a monitor is out of quorum, or in trouble, and what to do about it. No part waits for a quorum.
+//! `mon doctor`: why a monitor is out of quorum or in trouble, why I/O is stalled, and what to do about it. No part waits for a quorum.
 
 mod findings;
+mod stall;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use mon_core::status::Status;
+use mon_osdmap::OsdMap;
 use mon_rocksdb::RocksStore;
 use mon_types::kv::{KvRead, PageLimit, StoreError};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, Semaphore};
 use utoipa::ToSchema;
+
+pub use self::stall::{StallReport, StallVerdict};
+
+pub(crate) use self::stall::unblamed;
 
 use crate::net::NetHandle;
 
@@ -72,6 +78,8 @@ pub struct Doctor {
     store: Weak<RocksStore>,
     /// The last findings, and when they were complete. The lock serializes examinations.
     last: Mutex<Option<(Instant, Vec<Finding>)>>,
+    /// The same for the OSDs.
+    last_stall: Mutex<Option<(Instant, StallReport)>>,
     /// One scan of the store at a time, also if the disk is hung.
     scan: Arc<Semaphore>,
 }
@@ -83,7 +91,13 @@ const SCAN_TIME: Duration = Duration::from_secs(2);
 
 impl Doctor {
     pub(crate) fn new(net: NetHandle, store: &Arc<RocksStore>) -> Self {
-        Self { net, store: Arc::downgrade(store), last: Mutex::default(), scan: Semaphore::new(1).into() }
+        Self {
+            net,
+            store: Arc::downgrade(store),
+            last: Mutex::default(),
+            last_stall: Mutex::default(),
+            scan: Semaphore::new(1).into(),
+        }
     }
 
     /// Returns the findings for all members, within 8 s.
@@ -98,6 +112,17 @@ impl Doctor {
         let findings = findings::all(status, &futures::future::join_all(contacts).await);
         *last = Some((Instant::now(), findings.clone()));
         findings
+    }
+
+    /// Asks the up OSDs why I/O is stalled, within 8 s.
+    pub(crate) async fn examine_osds(&self, map: OsdMap) -> StallReport {
+        let (asked_at, mut last) = (Instant::now(), self.last_stall.lock().await);
+        if let Some((_, report)) = last.as_ref().filter(|(at, _)| *at >= asked_at) {
+            return report.clone();
+        }
+        let report = stall::examine(&self.net, map).await;
+        *last = Some((Instant::now(), report.clone()));
+        report
     }
 
     /// Returns the usage of each prefix that has keys.

@@ -265,7 +265,7 @@ impl Driver for Engine {
             Effect::Peers { rank, peers } => self.net.set_peers(rank, &peers),
             Effect::RenewPeer { peer } => self.net.renew_peer(&peer),
             Effect::Mgr(effect) => self.apply_mgr_effect(*effect),
-            Effect::ProbeDaemon(probe) => self.net.probe_daemon(probe),
+            Effect::WatchDaemons(watch) => self.net.watch_daemons(watch),
             Effect::ProbeLeases(probes) => self.net.probe_leases(probes),
             Effect::WatchHosts(watch) => self.net.watch_hosts(watch),
             Effect::GlobalId { request, id } => self.requests.complete_global_id(request, id),

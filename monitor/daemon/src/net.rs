@@ -25,6 +25,8 @@ mod lease_probe;
 mod listener;
 mod mgr;
 mod msgr1;
+mod ops_in_flight;
+mod osd;
 mod peer;
 mod probe;
 mod registry;
@@ -43,14 +45,14 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use arc_swap::ArcSwap;
 use mon_cephx::server::AuthView;
 use mon_core::event::SessionId;
-use mon_core::host_probe::{HostWatch, LeaseProbe};
+use mon_core::host_probe::{DaemonWatch, HostWatch, LeaseProbe};
 use mon_core::mgr_client::ConnectionId;
 use mon_core::status::Status;
 use mon_types::addr::AddrVec;
 use mon_types::entity::EntityType;
 use mon_types::features::Features;
 use mon_types::id::Rank;
-use mon_types::message::{DaemonProbe, Envelope};
+use mon_types::message::Envelope;
 use mon_types::time::UTime;
 use mon_wire::{GlobalSeq, Identity};
 use rustix::process::{Resource, getrlimit};
@@ -98,7 +100,7 @@ pub(crate) struct Shared {
     budget: Arc<Budget>,
     client_maps: Arc<bulk::Throttle>,
     daemon_maps: Arc<bulk::Throttle>,
-    probes: tokio::sync::Semaphore,
+    daemon_watch: tokio::sync::watch::Sender<Arc<DaemonWatch>>,
     host_watch: tokio::sync::watch::Sender<Arc<HostWatch>>,
     throttled_log: ThrottledLog,
     /// The addresses that cannot be bound yet, each with its line of the health check.
@@ -155,7 +157,7 @@ pub(crate) async fn start(
         client_maps: bulk::Throttle::new(bytes_max / 4, budget.clone(), bytes_max / 8 * 5),
         daemon_maps: bulk::Throttle::new(bytes_max / 8, budget.clone(), bytes_max / 4 * 3),
         budget,
-        probes: tokio::sync::Semaphore::new(probe::PROBES_MAX),
+        daemon_watch: tokio::sync::watch::Sender::default(),
         host_watch: tokio::sync::watch::Sender::default(),
         map_features: AtomicU64::new(0),
         status: ArcSwap::default(),
@@ -172,6 +174,7 @@ pub(crate) async fn start(
     let mut tasks = Vec::from_iter(
         first.map(|first| tokio::spawn(listener::run(first, shared.clone(), listener::serve))),
     );
+    tasks.push(tokio::spawn(probe::run(shared.daemon_watch.subscribe(), shared.events.clone())));
     tasks.push(tokio::spawn(hosts::run(
         shared.host_watch.subscribe(),
         shared.events.clone(),
@@ -280,6 +283,11 @@ impl NetHandle {
         diagnose::examine(&self.shared, peer).await
     }
 
+    /// Asks an OSD for its operations in flight.
+    pub(crate) async fn sample_osd(&self, addrs: &AddrVec) -> mon_core::stall::Sample {
+        ops_in_flight::sample(&self.shared, addrs).await
+    }
+
     /// Sets whether clients are refused because the event loop is blocked. That also shuts their sockets down, because
     /// their tasks may share the blocked thread.
     pub fn set_loop_blocked(&self, is_blocked: bool) {
@@ -306,9 +314,9 @@ impl NetHandle {
         }
     }
 
-    /// Connects to a manager or MDS, and reports the result as an event.
-    pub fn probe_daemon(&self, probe: DaemonProbe) {
-        tokio::spawn(probe::run(self.shared.clone(), probe));
+    /// Holds a connection to exactly these managers and MDS daemons from now on, and reports their state as events.
+    pub fn watch_daemons(&self, watch: Arc<DaemonWatch>) {
+        self.shared.daemon_watch.send_replace(watch);
     }
 
     /// Asks OSDs for the state of read leases, and reports `Event::LeasesProbed`.

@@ -31,7 +31,7 @@ mod sync_cut;
 mod users;
 mod wire;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use mon_core::consensus::Role;
@@ -71,6 +71,10 @@ pub struct World<P> {
     pub clients: Clients,
     pub users: Users,
     daemons: daemons::Daemons,
+    /// By machine.
+    probes: BTreeMap<usize, failover::Probes>,
+    /// The OSDs that no other OSD reaches.
+    without_peers: BTreeSet<mon_osdmap::OsdId>,
     /// The trace of the run.
     pub trace: Trace,
     /// Number of faults by kind.
@@ -116,6 +120,8 @@ impl<P: Process> World<P> {
             clients: Clients::new(plan.clients, plan.keys, !P::SERVICES),
             users: Users::default(),
             daemons: daemons::Daemons::default(),
+            probes: BTreeMap::new(),
+            without_peers: BTreeSet::new(),
             trace: Trace::new(readable),
             faults: BTreeMap::new(),
             faults_drawn: 0,

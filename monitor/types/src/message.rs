@@ -78,8 +78,8 @@ pub use osd::{
 };
 pub use osdmap::{MMonGetOSDMap, MOSDMap};
 pub use own::{
-    DaemonProbe, DaemonProbeOp, DiskStatus, Follow, Heartbeat, HeartbeatAck, HostReport, HostSilence,
-    ReadIndex, ReadIndexOp, SessionFeatures, StepDown,
+    Appended, DaemonProbe, DaemonProbeOp, DiskStatus, Follow, Heartbeat, HeartbeatAck, HostReport,
+    HostSilence, ReadIndex, ReadIndexOp, SessionFeatures, StepDown,
 };
 pub use paxos::{MMonPaxos, PaxosOp};
 pub use paxos_service::PaxosServiceMessage;

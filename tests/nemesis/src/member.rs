@@ -31,7 +31,7 @@ pub(crate) struct Member {
 
 /// The monitors' ports, inside their namespaces.
 pub(crate) const PORT: u16 = 3300;
-const HTTP_PORT: u16 = 7000;
+pub(crate) const HTTP_PORT: u16 = 7000;
 
 impl Member {
     /// Creates a member and its disk. The monitor's mkfs creates the data directory.

@@ -7,6 +7,7 @@ mod clients;
 mod compare;
 mod crowd;
 mod daemon_fault;
+mod doctor;
 mod drill;
 mod fencing;
 mod gateways;
@@ -55,7 +56,7 @@ pub(crate) struct Arguments {
     /// Duration of the mixed part's faults, and of host-load, in seconds.
     #[arg(long, default_value_t = 600)]
     seconds: u64,
-    /// Number of rounds of the mixed part, instead of a duration.
+    /// Number of rounds of the mixed part, instead of a duration; or of faults in the part doctor (default: 40).
     #[arg(long, conflicts_with = "seconds")]
     rounds: Option<usize>,
     /// Number of runs of the parts host and host-domains for each configuration.
@@ -101,6 +102,8 @@ enum Part {
     Drill,
     /// Paused CephFS and RBD clients are fenced in each state of the monitors. They must not overwrite newer data.
     Fencing,
+    /// `mon doctor` must name the OSD that stalls I/O in random faults, and blame none without a fault.
+    Doctor,
 }
 
 /// `ceph_test_rados` is not in Debian's packages of earlier releases. That of this release also tests them.
@@ -138,6 +141,7 @@ pub(crate) fn run(arguments: &Arguments, out: &Path, tools: &Tools) -> Result<bo
             Part::Mixed => mixed::run(plan, &checker_root, &faults, arguments, seed),
             Part::Compare => compare::run(plan, &faults, seed),
             Part::Isolation => isolation::run(plan, arguments.size),
+            Part::Doctor => doctor::run(plan, arguments.rounds.unwrap_or(40), seed),
             Part::Drill => drill::run(plan, seed),
             Part::Fencing => fencing::run(plan, &arguments.state, &arguments.quorum),
             Part::Host => host::stalls::run(plan, arguments.runs),

@@ -1,4 +1,4 @@
-//! `mon doctor`: prints a running monitor's findings, and the size of its store by prefix.
+//! `mon doctor`: prints a running monitor's findings, the cause of stalled I/O, and the size of its store by prefix.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -6,7 +6,7 @@ use std::io::Write;
 use std::time::Duration;
 
 use mon_api::StatusView;
-use mon_daemon::doctor::{Finding, PrefixUsage};
+use mon_daemon::doctor::{Finding, PrefixUsage, StallReport};
 use mon_daemon::http::AccessView;
 use serde_json::json;
 
@@ -15,15 +15,21 @@ use super::show::{self, format_size};
 use super::{Endpoint, Output};
 
 /// Longer than the monitor's own limits.
-const TIMEOUT: Duration = Duration::from_secs(9);
+const TIMEOUT: Duration = Duration::from_millis(9500);
 
 type Store = Result<BTreeMap<String, PrefixUsage>, String>;
 
 pub(super) fn run(endpoint: &Endpoint, out: &mut impl Write) -> Result<(), CtlError> {
     let client = Client::new(endpoint).map_err(explain)?.with_timeout(TIMEOUT);
-    let (findings, store) = std::thread::scope(|scope| {
+    let (findings, store, stall) = std::thread::scope(|scope| {
+        // Earlier versions lack this route.
+        let stall = scope.spawn(|| client.get::<StallReport>("/v1/stall").map_err(|error| error.to_string()));
         let store = scope.spawn(|| client.get("/v1/store").map_err(|error| error.to_string()));
-        (client.get::<Vec<Finding>>("/v1/doctor"), store.join())
+        (
+            client.get::<Vec<Finding>>("/v1/doctor"),
+            store.join(),
+            stall.join().unwrap_or_else(|_| Err("a thread panicked".into())),
+        )
     });
     let (findings, store): (_, Store) =
         (findings.map_err(explain)?, store.unwrap_or_else(|_| Err("a thread panicked".into())));
@@ -35,12 +41,12 @@ pub(super) fn run(endpoint: &Endpoint, out: &mut impl Write) -> Result<(), CtlEr
             let (store, error) = (store.as_ref().ok(), store.as_ref().err());
             show::json(
                 out,
-                &json!({"status": status, "findings": findings, "store": store, "store_error": error, "access": access}),
+                &json!({"status": status, "findings": findings, "stall": stall.as_ref().ok(), "store": store, "store_error": error, "access": access}),
             )
         }
-        Output::Table => print(out, &status, &findings, access, store),
+        Output::Table => print(out, &status, &findings, &stall, access, store),
     };
-    match findings.len() {
+    match findings.len() + usize::from(stall.is_ok_and(|report| !report.osds.is_empty())) {
         0 => printed,
         count => Err(CtlError::Diagnosis(format!("{count} finding(s)"))),
     }
@@ -64,6 +70,7 @@ fn print(
     out: &mut impl Write,
     status: &StatusView,
     findings: &[Finding],
+    stall: &Result<StallReport, String>,
     access: Option<AccessView>,
     store: Store,
 ) -> Result<(), CtlError> {
@@ -77,6 +84,13 @@ fn print(
     }
     for Finding { monitor, detail, remedy, .. } in findings {
         writeln!(out, "mon.{monitor}: {detail}\n    -> {remedy}")?;
+    }
+    match stall {
+        Ok(StallReport { detail, remedies, .. }) => {
+            writeln!(out, "\nI/O: {detail}")?;
+            remedies.iter().try_for_each(|remedy| writeln!(out, "    -> {remedy}"))?;
+        }
+        Err(why) => writeln!(out, "\nI/O: the OSDs were not examined: {why}")?,
     }
     if let Some(access) = access {
         writeln!(out, "\nhttp: {}", access.detail)?;

@@ -53,7 +53,6 @@ impl Operations {
             // librados does not request the monmap after a msgr1 login, because ceph-mon sends it.
             cx.out.reply(session, self.monmap_for(&requester), None);
         }
-        self.daemon_watch.opened(session, &requester);
         hosts::session_opened(&mut self.state.local_context(cx), &requester);
         self.state.sessions.open(session, requester, cx.now.mono);
         self.count("session_add");
@@ -74,9 +73,9 @@ impl Operations {
 
     /// Handles a closed session. Its queued operations are dropped when they reach the front of the queue.
     pub fn client_closed(&mut self, cx: &mut Cx<'_>, session: SessionId) {
-        self.daemon_session_closed(cx, session);
-        if self.state.sessions.close(session).is_some() {
+        if let Some(closed) = self.state.sessions.close(session) {
             self.count("session_rm");
+            hosts::report_refusal(&mut self.state.local_context(cx), closed.requester.global_id);
         }
     }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use mon_options::opt;
+use mon_types::entity::EntityType;
 use mon_types::id::{GlobalId, Version};
 
 use super::Operations;
@@ -29,8 +30,8 @@ const RECONNECTS_TTL: Duration = Duration::from_secs(600);
 pub(super) struct ClientTimeouts {
     /// `mon_host_failure_timeout`, as last applied to the sessions.
     option: Option<Duration>,
-    /// The `mds_reconnect_timeout` that goes with the option. It follows the file systems' `session_timeout`.
-    mds_reconnect: Option<Duration>,
+    /// The MDS daemons that were sent a longer `mds_reconnect_timeout`.
+    mds_reconnect: BTreeMap<String, Duration>,
     /// The timeout that the sessions get.
     timeout: Option<Duration>,
     reconnects: BTreeMap<GlobalId, Reconnects>,
@@ -85,9 +86,9 @@ impl Operations {
             return;
         }
         let option = view.host_failure_timeout();
-        let mds_reconnect = option.map(|_| fs::default_reconnect_timeout(&view));
+        let mds_reconnect = fs::extended_reconnect_timeouts(&view);
         let is_chosen = || config::values_anywhere(&view, opt::MON_CLIENT_PING_TIMEOUT).next().is_some();
-        // A client checks its timeout when it pings, four times per timeout. The fourth check must find it expired.
+        // A client checks its timeout when it pings. The check one timeout after its last ack must find it expired.
         let timeout = option.filter(|_| !is_chosen()).map(|option| option.mul_f64(0.9));
         let timeouts = &mut self.client_timeouts;
         let expired = timeouts.reconnects.extract_if(.., |_, it| cx.now.mono >= it.last_at + RECONNECTS_TTL);
@@ -102,9 +103,10 @@ impl Operations {
                 cx.out.push(Effect::ClientTimeout { session, timeout });
             }
         }
-        if (timeouts.option, timeouts.mds_reconnect) != (option, mds_reconnect) {
+        let is_for_all = timeouts.option != option;
+        if is_for_all || timeouts.mds_reconnect != mds_reconnect {
             (timeouts.option, timeouts.mds_reconnect) = (option, mds_reconnect);
-            self.resend_configs(cx);
+            self.resend_configs(cx, |kind| is_for_all || kind == EntityType::Mds);
         }
     }
 
@@ -114,16 +116,15 @@ impl Operations {
         if self.client_timeouts.option.is_none()
             && !self.state.option(opt::MON_HOST_FAILURE_TIMEOUT).is_zero()
         {
-            self.resend_configs(cx);
+            self.resend_configs(cx, |_| true);
         }
     }
 
-    /// Sends each session its configuration, if that has changed without a new version.
-    fn resend_configs(&mut self, cx: &Cx<'_>) {
+    /// Sends sessions their configuration, if that has changed without a new version.
+    fn resend_configs(&mut self, cx: &Cx<'_>, is_affected: impl Fn(EntityType) -> bool) {
         for id in self.state.sessions.ids() {
-            if let Some(wanted) =
-                self.state.sessions.find_mut(id).and_then(|it| it.subscriptions.get_mut("config"))
-            {
+            let session = self.state.sessions.find_mut(id).filter(|it| is_affected(it.requester.entity.kind));
+            if let Some(wanted) = session.and_then(|it| it.subscriptions.get_mut("config")) {
                 wanted.next = Version(0);
                 self.outdated.add(id, ConfigDb::NAME);
                 self.resume_at = Some(cx.now.mono);

@@ -35,9 +35,6 @@ impl Operations {
         match message {
             Message::Forward(forward) => self.handle_forward(cx, from, forward, parsed)?,
             Message::Route(route) => self.handle_route(cx, route, Version(tid)),
-            Message::DaemonProbe(probe) => {
-                self.handle_daemon_probe(cx, self.monmap().rank_of_addrs(from), probe)
-            }
             // ceph-mon's responses to requests that this monitor does not send.
             Message::Subscribe(_) | Message::MonGetMap(_) => {}
             unknown @ Message::Unknown(_) => {

@@ -68,6 +68,7 @@ mod rights_and_status;
 mod salvage;
 mod snapshots;
 mod squid;
+mod stall;
 mod stored_values;
 mod stretch;
 mod stretch_commands;

@@ -38,7 +38,7 @@ use mon_types::kv::Transaction;
 use mon_types::metadata::Metadata;
 use mon_types::release::Release;
 
-pub(crate) use self::eviction::{default_reconnect_timeout, failover_delay};
+pub(crate) use self::eviction::{caps_lifetime, extended_reconnect_timeouts, failover_delay};
 pub(crate) use self::filter::visible;
 pub(crate) use self::metadata::{by_host, by_name as all_metadata, count as count_metadata};
 pub(crate) use self::pending::{edit, exists};

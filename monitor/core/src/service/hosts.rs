@@ -1,17 +1,22 @@
-//! Detects hosts that have gone silent, as after a power cut. It stores nothing, and runs only without a ceph-mon.
+//! Detects hosts that have gone silent, as after a power cut, and daemons that have exited (`exits.rs`). It runs only
+//! without a ceph-mon.
 //!
 //! ```text
 //!  each member of the quorum                                              leader
 //!  watch.rs: probes the hosts in the maps --- silent, reached before ---> votes.rs: from every member?
-//!                                                                         witness.rs: have the OSDs lost it too?
-//!                                                                         verdict.rs: guards, then failover
+//!                                                                         guards.rs: may the hosts be failed?
+//!                                                                         witness.rs: have the OSDs lost them too?
+//!                                                                         verdict.rs: failover, or the reason against it
 //! ```
 //! The probes are answered by a host's kernel, so a daemon that is slow or paused is not silent. Silence is no proof of
 //! death either: docs/internals/host-failure.md argues why acting on it is safe.
 
+mod exits;
 mod fence;
+mod guards;
 mod health;
 mod readiness;
+mod record;
 mod reports;
 mod verdict;
 mod votes;
@@ -20,20 +25,25 @@ mod witness;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use mon_options::opt;
 use mon_types::addr::AddrVec;
+use mon_types::kv::Transaction;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::Message;
 
+pub(crate) use self::exits::{count_refusals, daemon_probed, report_refusal};
 pub(crate) use self::health::check;
-pub(crate) use self::reports::session_opened;
-pub(crate) use self::watch::{daemon_reached, host_probed};
+pub(crate) use self::record::record_source;
+pub(crate) use self::reports::{agreed_timeout, session_opened};
+pub(crate) use self::watch::host_probed;
 pub(crate) use self::witness::{leases_probed, loss_computed};
 
 use super::command::Command;
 use super::{Changed, LocalContext, Round, Service, fs, log, mgr, osd};
+use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::event::SessionId;
 use crate::quorum::QuorumView;
@@ -46,6 +56,8 @@ pub(crate) struct Hosts;
 
 #[derive(Debug, Default)]
 pub(crate) struct Live {
+    exits: exits::Exits,
+    sources: record::Sources,
     watch: watch::Watch,
     votes: votes::Votes,
     verdicts: verdict::Logged,
@@ -63,25 +75,40 @@ pub(crate) struct Live {
 impl Service for Hosts {
     const NAME: &'static str = "hosts";
     const COMMANDS: &'static [&'static [Command]] = &[fence::COMMANDS, readiness::COMMANDS];
-    type Map = ();
-    type Next = ();
+    type Map = record::Record;
+    type Next = Option<record::Record>;
     type Live = Live;
 
+    fn refresh(record: &mut Arc<record::Record>, _: &mut Live, cx: &mut Cx<'_>) -> Result<bool, Halt> {
+        record::refresh(record, cx)
+    }
+
     fn after_refresh(here: &mut LocalContext<'_>, changed: &Changed) -> Result<(), Halt> {
-        if changed.iter().any(|name| [osd::Osd::NAME, fs::Fs::NAME, mgr::Mgr::NAME].contains(name)) {
-            watch::maps_changed(here);
+        let has_new_daemons =
+            changed.iter().any(|name| [Self::NAME, fs::Fs::NAME, mgr::Mgr::NAME].contains(name));
+        if has_new_daemons {
+            exits::update(here);
+            here.request_upkeep();
+        }
+        // A silent host whose daemons were just failed may answer again before the next tick.
+        if has_new_daemons || changed.contains(&osd::Osd::NAME) && here.live.hosts.watch.has_voted() {
+            watch::update(here);
         }
         Ok(())
     }
 
     fn quorum_formed(here: &mut LocalContext<'_>, _: &QuorumView) {
         here.live.hosts.votes = votes::Votes::default();
+        exits::quorum_formed(here);
         watch::update(here);
         reports::update(here, true);
     }
 
     fn tick(here: &mut LocalContext<'_>) {
-        here.live.hosts.votes.expire(here.view.now.mono);
+        let live = &mut here.live.hosts;
+        live.votes.expire(here.view.now.mono);
+        live.verdicts.retain(|ip, _| live.votes.has(*ip));
+        exits::update(here);
         watch::update(here);
         reports::update(here, false);
         readiness::update(here);
@@ -90,6 +117,7 @@ impl Service for Hosts {
     fn handle_peer_message(here: &mut LocalContext<'_>, from: &AddrVec, message: &Message) -> bool {
         match message {
             Message::HostSilence(vote) => votes::record(here, here.monmap().rank_of_addrs(from), vote),
+            Message::DaemonProbe(probe) => exits::record(here, here.monmap().rank_of_addrs(from), probe),
             Message::HostReport(report) => reports::record(here, from, report),
             _ => return false,
         }
@@ -101,6 +129,12 @@ impl Service for Hosts {
         mark_suspect_mds(round);
         verdict::upkeep(round);
         fence::upkeep(round);
+        record::upkeep(round);
+        Ok(())
+    }
+
+    fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
+        record::encode(round, value);
         Ok(())
     }
 }

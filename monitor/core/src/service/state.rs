@@ -17,7 +17,7 @@ use super::monmap::{self, Monmap};
 use super::osd::{conflicts_with_pending, drop_empty_epoch, restore};
 use super::request::{Answer, Call, Failure, Prepared, Requester, rejection_to_reply};
 use super::session::Sessions;
-use super::{Changed, Live, LocalContext, Maps, Next, Read, Round, Service, View, auth, log};
+use super::{Changed, Live, LocalContext, Maps, Next, Read, Round, Service, View, auth, hosts, log};
 use crate::bug::{self, Bug};
 use crate::config::{Identity, Settings};
 use crate::consensus::sync::SyncMarks;
@@ -251,6 +251,9 @@ impl State {
         requester: &Requester,
         message: &Message,
     ) -> Result<Prepared, Halt> {
+        if matches!(message, Message::MdsBeacon(_) | Message::MgrBeacon(_)) {
+            hosts::record_source(&mut self.round(cx), requester);
+        }
         restore::prepare(&mut self.round(cx), requester, message, |round| match find_handler(message) {
             Some(Handle::Update(run)) => run(round, requester, message),
             Some(Handle::Query(_)) | None => Ok(Prepared::Unchanged(Answer::Nothing)),

@@ -64,10 +64,11 @@ pub struct TokenFile {
 type FileVersion = (SystemTime, u64);
 
 /// The paths that the read-only token may GET. Keys, backups and the audit log contain secrets.
-const READABLE: [&str; 12] = [
+const READABLE: [&str; 13] = [
     "/v1/access",
     "/v1/overview",
     "/v1/doctor",
+    "/v1/stall",
     "/v1/store",
     "/v1/status",
     "/v1/quorum",

@@ -75,6 +75,7 @@ fn routes() -> OpenApiRouter<AppState> {
         .routes(routes!(cluster::quorum))
         .routes(routes!(cluster::overview))
         .routes(routes!(doctor::findings))
+        .routes(routes!(doctor::stall))
         .routes(routes!(doctor::store))
         .routes(routes!(doctor::access))
         .routes(routes!(cluster::monmap))

@@ -45,20 +45,23 @@ pub(super) async fn dial_mgr(
 ) -> Result<(Connection, Socket), HandshakeError> {
     let proof = mgr_authorizer(shared)?;
     let timeout = limits.handshake_timeout;
-    tokio::time::timeout(timeout, authenticate(shared, EntityType::Mon, to, limits, proof))
+    tokio::time::timeout(timeout, authenticate(shared, to, limits, proof))
         .await
         .map_err(|_| HandshakeError::TimedOut)?
 }
 
-/// Connects to an OSD as a client, and authenticates.
-pub(super) async fn dial_osd(
+/// Authenticates to an OSD as a manager, with a ticket that has these caps.
+pub(super) async fn authenticate_to_osd(
     shared: &Shared,
-    to: SocketAddr,
+    stream: TcpStream,
+    caps: &str,
     limits: Arc<Limits>,
 ) -> Result<(Connection, Socket), HandshakeError> {
-    let create = || Authorizer::for_osd(&shared.auth.load(), shared.wall(), &mut rand::rng());
+    let create = || Authorizer::for_osd(&shared.auth.load(), caps, shared.wall(), &mut rand::rng());
     let proof = shared.config.auth_none_name.is_none().then(create).transpose();
-    authenticate(shared, EntityType::Client, to, limits, proof.map_err(HandshakeError::Unavailable)?).await
+    let to = stream.peer_addr()?;
+    run_handshake(shared, EntityType::Mgr, (stream, to), limits, proof.map_err(HandshakeError::Unavailable)?)
+        .await
 }
 
 /// Returns the authorizer for the manager, or `None` without cephx.
@@ -77,17 +80,26 @@ async fn connect(
         Some(_) => None,
         None => Some(Authorizer::for_monitor(key, ttl, shared.wall(), &mut rand::rng())?),
     };
-    authenticate(shared, EntityType::Mon, to, shared.config.peer_limits.clone(), proof).await
+    authenticate(shared, to, shared.config.peer_limits.clone(), proof).await
 }
 
 async fn authenticate(
     shared: &Shared,
-    kind: EntityType,
     to: SocketAddr,
     limits: Arc<Limits>,
     proof: Option<Authorizer>,
 ) -> Result<(Connection, Socket), HandshakeError> {
-    let mut socket = Socket::new(TcpStream::connect(to).await?)?;
+    run_handshake(shared, EntityType::Mon, (TcpStream::connect(to).await?, to), limits, proof).await
+}
+
+async fn run_handshake(
+    shared: &Shared,
+    kind: EntityType,
+    (stream, to): (TcpStream, SocketAddr),
+    limits: Arc<Limits>,
+    proof: Option<Authorizer>,
+) -> Result<(Connection, Socket), HandshakeError> {
+    let mut socket = Socket::new(stream)?;
     let remote = EntityAddr::msgr2(to);
     let mut connection = Connection::new(Side::Connector, kind, remote, limits, shared.clock.mono());
     loop {

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use mon_core::event::Event;
 use mon_core::host_probe::{HostWatch, Silence};
+use rustix::io::Errno;
 use rustix::net::sockopt;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
@@ -131,7 +132,7 @@ impl Host {
                 match attempt {
                     Ok(connection) => return Some(connection),
                     Err(error) if is_refused(&error) => return None,
-                    // Another error is this machine's own, such as a missing route.
+                    // Another error is this machine's own, such as a lack of ports.
                     Err(error) => is_sent &= is_unanswered(&error),
                 }
             }
@@ -156,9 +157,12 @@ impl Host {
     }
 }
 
-/// "Host unreachable" is the result of ARP requests without an answer.
+/// "Host unreachable" is the result of ARP requests without an answer. A routed network withdraws the route to a dead host,
+/// which leaves none, or one of the types `blackhole` (`EINVAL`) or `prohibit` (`EACCES`).
 fn is_unanswered(error: &io::Error) -> bool {
-    matches!(error.kind(), ErrorKind::TimedOut | ErrorKind::HostUnreachable)
+    use ErrorKind::{HostUnreachable, InvalidInput, NetworkUnreachable, TimedOut};
+    matches!(error.kind(), TimedOut | HostUnreachable | NetworkUnreachable | InvalidInput)
+        || Errno::from_io_error(error) == Some(Errno::ACCESS)
 }
 
 fn is_refused(error: &io::Error) -> bool {

@@ -1,81 +1,116 @@
-//! Checks whether a mgr or MDS still listens at its address. Only its banner is read; nothing is sent.
+//! Holds a connection to each manager and MDS, and reports when one no longer listens. Only its banner is read; nothing is sent.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use mon_core::event::{Event, ProbeResult};
+use mon_core::host_probe::DaemonWatch;
 use mon_types::addr::AddrVec;
-use mon_types::message::DaemonProbe;
+use mon_types::id::GlobalId;
+use rustix::net::sockopt;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
+use tokio::sync::watch;
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::Shared;
+use crate::engine::queue::EventSender;
 
-/// Maximum number of concurrent probes. Further probes report an unknown result.
-pub(super) const PROBES_MAX: usize = 256;
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// A process that is exiting closes its sockets one by one, and resets connections that it had not accepted yet.
-const ATTEMPTS: usize = 5;
-const RETRY_DELAY: Duration = Duration::from_millis(20);
+/// The pause between attempts doubles. A process that is exiting closes its sockets one by one, and resets connections that
+/// it had not accepted yet.
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// Keepalives end the connection to a host that has restarted.
+const KEEPALIVE: Duration = Duration::from_secs(5);
 
 const MSGR2_BANNER: &[u8] = b"ceph v2\n";
 /// The server's address follows: four bytes of type, then the nonce.
 const MSGR1_BANNER: &[u8] = b"ceph v027";
 
-pub(super) async fn run(shared: Arc<Shared>, probe: DaemonProbe) {
-    let result = match shared.probes.try_acquire() {
-        Ok(_permit) => tokio::time::timeout(TIMEOUT, probe_with_retries(&probe.addrs))
-            .await
-            .unwrap_or(ProbeResult::Unknown),
-        Err(_) => ProbeResult::Unknown,
-    };
-    let _stopping = shared.events.internal(Event::DaemonProbed { probe, result });
-}
-
-async fn probe_with_retries(addrs: &AddrVec) -> ProbeResult {
-    for _ in 0..ATTEMPTS {
-        match connect(addrs).await {
-            Ok(result) => return result,
-            Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => return ProbeResult::Gone,
-            Err(_) => tokio::time::sleep(RETRY_DELAY).await,
+/// Runs a task for each daemon of the current watch.
+pub(super) async fn run(mut wanted: watch::Receiver<Arc<DaemonWatch>>, events: EventSender) {
+    let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<GlobalId, (AddrVec, AbortHandle)>::new());
+    while wanted.changed().await.is_ok() {
+        let current = wanted.borrow_and_update().clone();
+        let removed = running.extract_if(.., |gid, (addrs, _)| current.get(gid) != Some(addrs));
+        removed.for_each(|(_, (_, task))| task.abort());
+        while tasks.try_join_next().is_some() {}
+        for (gid, addrs) in current.iter() {
+            let start = || (addrs.clone(), tasks.spawn(follow(*gid, addrs.clone(), events.clone())));
+            running.entry(*gid).or_insert_with(start);
         }
     }
-    ProbeResult::Unknown
 }
 
-/// Probes once. msgr2 identifies the listener only after authentication, but msgr1 does so in its banner.
-async fn connect(addrs: &AddrVec) -> io::Result<ProbeResult> {
+async fn follow(gid: GlobalId, addrs: AddrVec, events: EventSender) {
+    let report = |result| _ = events.internal(Event::DaemonProbed { gid, addrs: addrs.clone(), result });
+    let mut pause = Duration::ZERO;
+    loop {
+        match timeout(TIMEOUT, connect(&addrs)).await.unwrap_or(Err(ProbeResult::Unknown)) {
+            Ok(stream) => {
+                let connected_at = Instant::now();
+                report(ProbeResult::Alive);
+                let _ended = hold(stream).await;
+                report(ProbeResult::Unknown);
+                if connected_at.elapsed() >= PAUSE_MAX {
+                    pause = Duration::ZERO;
+                }
+            }
+            Err(result) => report(result),
+        }
+        sleep(pause).await;
+        pause = (pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
+    }
+}
+
+async fn hold(mut stream: TcpStream) -> io::Result<()> {
+    sockopt::set_tcp_keepidle(&stream, KEEPALIVE)?;
+    sockopt::set_tcp_keepintvl(&stream, KEEPALIVE)?;
+    sockopt::set_socket_keepalive(&stream, true)?;
+    while stream.read(&mut [0; 256]).await? > 0 {}
+    Ok(())
+}
+
+/// Connects once. msgr2 identifies the listener only after authentication, but msgr1 does so in its banner.
+async fn connect(addrs: &AddrVec) -> Result<TcpStream, ProbeResult> {
+    let classify = |error: io::Error| match error.kind() {
+        io::ErrorKind::ConnectionRefused => ProbeResult::Gone,
+        _ => ProbeResult::Unknown,
+    };
     let legacy = addrs.legacy().and_then(|addr| Some((addr.socket?, addr.nonce)));
     let Some(socket) = addrs.msgr2_socket() else {
-        let Some((socket, nonce)) = legacy else { return Ok(ProbeResult::Unknown) };
-        return check_nonce(socket, nonce).await;
+        let (socket, nonce) = legacy.ok_or(ProbeResult::Unknown)?;
+        return check_nonce(socket, nonce).await.map_err(classify)?;
     };
-    if read::<8>(socket).await? != MSGR2_BANNER {
-        return Ok(ProbeResult::Unknown);
+    let (stream, banner) = read::<8>(socket).await.map_err(classify)?;
+    if banner != MSGR2_BANNER {
+        return Err(ProbeResult::Unknown);
     }
-    let Some((socket, nonce)) = legacy else { return Ok(ProbeResult::Alive) };
+    let Some((socket, nonce)) = legacy else { return Ok(stream) };
     // The msgr1 port may be filtered.
-    match tokio::time::timeout(TIMEOUT / 4, check_nonce(socket, nonce)).await {
-        Ok(Ok(ProbeResult::Gone)) => Ok(ProbeResult::Gone),
-        _ => Ok(ProbeResult::Alive),
+    match timeout(TIMEOUT / 4, check_nonce(socket, nonce)).await {
+        Ok(Ok(Err(ProbeResult::Gone))) => Err(ProbeResult::Gone),
+        _ => Ok(stream),
     }
 }
 
-async fn check_nonce(socket: SocketAddr, nonce: u32) -> io::Result<ProbeResult> {
-    let bytes = read::<17>(socket).await?;
+async fn check_nonce(socket: SocketAddr, nonce: u32) -> io::Result<Result<TcpStream, ProbeResult>> {
+    let (stream, bytes) = read::<17>(socket).await?;
     Ok(match (bytes.starts_with(MSGR1_BANNER), bytes.ends_with(&nonce.to_le_bytes())) {
-        (true, true) => ProbeResult::Alive,
-        (true, false) => ProbeResult::Gone,
-        (false, _) => ProbeResult::Unknown,
+        (true, true) => Ok(stream),
+        (true, false) => Err(ProbeResult::Gone),
+        (false, _) => Err(ProbeResult::Unknown),
     })
 }
 
-async fn read<const N: usize>(socket: SocketAddr) -> io::Result<[u8; N]> {
-    let mut bytes = [0; N];
-    TcpStream::connect(socket).await?.read_exact(&mut bytes).await?;
-    Ok(bytes)
+async fn read<const N: usize>(socket: SocketAddr) -> io::Result<(TcpStream, [u8; N])> {
+    let (mut stream, mut bytes) = (TcpStream::connect(socket).await?, [0; N]);
+    stream.read_exact(&mut bytes).await?;
+    Ok((stream, bytes))
 }
 
 #[cfg(test)]
@@ -114,7 +149,28 @@ mod tests {
             (format!("v2:{closes}/7"), ProbeResult::Unknown),
             (format!("v2:{foreign}/7"), ProbeResult::Unknown),
         ] {
-            assert_eq!(probe_with_retries(&addrs.parse().unwrap()).await, expected, "{addrs}");
+            let result = connect(&addrs.parse().unwrap()).await.err().unwrap_or(ProbeResult::Alive);
+            assert_eq!(result, expected, "{addrs}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_daemon_that_exits_is_reported_again_and_again() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (wanted, (sender, mut events)) = (watch::Sender::default(), crate::engine::queue::channel(8, 8));
+        tokio::spawn(run(wanted.subscribe(), sender));
+        wanted.send_replace(Arc::new([(GlobalId(1), AddrVec::msgr2(listener.local_addr().unwrap()))].into()));
+        let mut next = async || match events.next(None).await {
+            Some(Event::DaemonProbed { result, .. }) => result,
+            other => panic!("unexpected {other:?}"),
+        };
+        let (mut stream, _) = listener.accept().await.unwrap();
+        stream.write_all(MSGR2_BANNER).await.unwrap();
+        assert_eq!(next().await, ProbeResult::Alive);
+        drop((listener, stream));
+        assert_eq!(
+            [next().await, next().await, next().await],
+            [ProbeResult::Unknown, ProbeResult::Gone, ProbeResult::Gone]
+        );
     }
 }

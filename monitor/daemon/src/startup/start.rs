@@ -184,6 +184,10 @@ fn without_contradictions(
         && ignore(opt::MON_RELEASE, format!("the cluster is at {cluster}"))
     {
         config::unset_release(&mut options);
+    } else if let Some(cluster) =
+        cluster.filter(|cluster| !settings.core.follows_release && wanted > *cluster)
+    {
+        notes.push(format!("this monitor presents {wanted}: once all do, they upgrade the cluster from {cluster} irreversibly"));
     }
     Ok(settings.reload(&options)?)
 }

@@ -158,10 +158,12 @@ impl<P: Process> World<P> {
         };
         self.daemons.hosts[host].link = None;
         self.event_queue.retain(|event| !matches!(event, SimEvent::Daemon { host: other } if *other == host));
+        self.without_peers.insert(osd);
         self.invariants.host_went_silent(osd);
     }
 
     pub(super) fn rejoin_osd(&mut self, osd: OsdId) {
+        self.without_peers.remove(&osd);
         if let Some(host) = self.daemons.hosts.iter().position(|it| it.daemon == Daemon::Osd(osd)) {
             self.schedule(self.now, SimEvent::Daemon { host });
         }

@@ -46,6 +46,7 @@ impl<P: Process> World<P> {
         act(&mut NodeDriver { world: self, node, incarnation: life });
         self.check(|invariants, nodes| invariants.after_event(nodes, node));
         self.schedule_wake(node);
+        self.probe_daemons();
     }
 
     fn apply_effect(&mut self, node: usize, effect: Effect) {
@@ -86,8 +87,8 @@ impl<P: Process> World<P> {
                 let at = self.now + self.random_duration(self.plan.latencies.delay);
                 self.schedule(at, SimEvent::Reply { id: request.0, reply: Box::new(reply) });
             }
-            Effect::ProbeLeases(_) => self.probe_leases(node),
-            Effect::ProbeDaemon(probe) => self.probe_daemon(node, probe),
+            Effect::ProbeLeases(probes) => self.probe_leases(node, &probes),
+            Effect::WatchDaemons(watch) => self.watch_daemons(node, &watch),
             Effect::Halt(halt) => self.halted(node, halt),
             Effect::Log(level, text) => {
                 self.check_death(&text);

@@ -1,13 +1,15 @@
 //! Probes of managers and MDSs, and what monitors may conclude from them: a daemon that runs is never declared dead, and
 //! one that was killed is replaced within a second.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use mon_core::event::{Event, ProbeResult};
+use mon_core::host_probe::DaemonWatch;
 use mon_core::quorum::ConsensusCommand;
+use mon_types::addr::AddrVec;
 use mon_types::fsmap::MdsState;
 use mon_types::id::GlobalId;
-use mon_types::message::DaemonProbe;
 
 use super::{SimEvent, World};
 use crate::process::{Process, Request};
@@ -17,6 +19,17 @@ const FAILOVER_MAX: Duration = Duration::from_secs(1);
 const RECONNECT: Duration = Duration::from_millis(1500);
 /// The longest time for which a fault disconnects a daemon.
 const CUT_MAX: Duration = Duration::from_secs(15);
+
+/// The interval at which a monitor tries again to connect to a daemon.
+const PROBE_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A monitor's connections to daemons.
+#[derive(Debug, Default)]
+pub(super) struct Probes {
+    incarnation: u64,
+    /// Each daemon's addresses, and the last report with its time of arrival.
+    daemons: BTreeMap<GlobalId, (AddrVec, Option<(ProbeResult, Duration)>)>,
+}
 
 /// The firewall between the monitors and a daemon, chosen by the daemon's global ID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,18 +55,48 @@ impl Firewall {
 }
 
 impl<P: Process> World<P> {
-    pub(super) fn probe_daemon(&mut self, node: usize, probe: DaemonProbe) {
+    pub(super) fn watch_daemons(&mut self, node: usize, watch: &DaemonWatch) {
+        let incarnation = self.nodes[node].incarnation;
+        let earlier =
+            self.probes.remove(&node).filter(|it| it.incarnation == incarnation).unwrap_or_default();
+        let last = |gid, addrs| earlier.daemons.get(gid).filter(|it| it.0 == addrs).and_then(|it| it.1);
+        let daemons =
+            watch.iter().map(|(gid, addrs)| (*gid, (addrs.clone(), last(gid, addrs.clone())))).collect();
+        self.probes.insert(node, Probes { incarnation, daemons });
+    }
+
+    /// Reports each connection whose state has changed, and repeats the attempts that fail.
+    pub(super) fn probe_daemons(&mut self) {
+        let mut all = std::mem::take(&mut self.probes);
+        all.retain(|node, probes| probes.incarnation == self.nodes[*node].incarnation);
+        for (node, Probes { incarnation, daemons }) in &mut all {
+            for (gid, (addrs, last)) in daemons {
+                let result = self.connect_to_daemon(*node, *gid);
+                let is_due = |(before, at): (ProbeResult, Duration)| {
+                    self.now > at
+                        && (before != result
+                            || result != ProbeResult::Alive && self.now >= at + PROBE_INTERVAL)
+                };
+                if last.is_none_or(is_due) {
+                    let at = self.now + self.random_duration(self.plan.latencies.delay) * 2;
+                    let event = Event::DaemonProbed { gid: *gid, addrs: addrs.clone(), result }.into();
+                    self.schedule(at, SimEvent::Session { node: *node, incarnation: *incarnation, event });
+                    *last = Some((result, at));
+                }
+            }
+        }
+        self.probes = all;
+    }
+
+    fn connect_to_daemon(&self, node: usize, gid: GlobalId) -> ProbeResult {
         // A single monitor has no second opinion.
-        let has_peers = self.nodes[node].core().is_some_and(|core| core.consensus().monmap().size() > 1);
-        let result = match (self.daemons.has_session(probe.gid), Firewall::of(probe.gid)) {
+        let has_peers = || self.nodes[node].core().is_some_and(|core| core.consensus().monmap().size() > 1);
+        match (self.daemons.has_session(gid), Firewall::of(gid)) {
             (None, _) | (_, Firewall::RejectsAll) => ProbeResult::Gone,
             (Some(false), Firewall::CutDrops) => ProbeResult::Unknown,
-            (Some(false), Firewall::CutRejects(from)) if from == node && has_peers => ProbeResult::Gone,
+            (Some(false), Firewall::CutRejects(from)) if from == node && has_peers() => ProbeResult::Gone,
             (Some(_), Firewall::None | Firewall::CutDrops | Firewall::CutRejects(_)) => ProbeResult::Alive,
-        };
-        let at = self.now + self.random_duration(self.plan.latencies.delay) * 2;
-        let (life, event) = (self.nodes[node].incarnation, Box::new(Event::DaemonProbed { probe, result }));
-        self.schedule(at, SimEvent::Session { node, incarnation: life, event });
+        }
     }
 
     /// Checks a monitor's log line for a false failover. The maps do not show whether a daemon was removed because
@@ -96,7 +139,7 @@ impl<P: Process> World<P> {
         let has_standby = maps.fsmap().is_some_and(|map| !map.standbys.is_empty());
         let mds = self.serving().into_iter().skip(1).take(1).filter(|_| has_standby);
         for gid in manager.map(GlobalId).into_iter().chain(mds).collect::<Vec<_>>() {
-            // Fast failover starts with a session that closes, and a daemon that is still cut off has none.
+            // The monitors may not reach a daemon that is still cut off.
             let can_be_proven = matches!(Firewall::of(gid), Firewall::None | Firewall::CutDrops)
                 && self.daemons.has_session(gid) == Some(true);
             if !can_be_proven || !self.kill_daemon(gid) {

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use mon_core::event::Event;
-use mon_core::host_probe::{LeaseState, Silence};
+use mon_core::host_probe::{FirstReply, LeaseProbe, Silence};
 use mon_core::quorum::ConsensusCommand;
 use mon_osdmap::pool::PoolOption;
 use mon_osdmap::{OsdId, OsdMap};
@@ -26,15 +26,7 @@ impl<P: Process> World<P> {
         let all_up =
             self.osdmap().is_some_and(|map| map.existing().all(|(_, osd)| osd.is_up() && osd.is_in()));
         let Some(leader) = self.leader().filter(|_| all_up && self.lacks_quorum().is_none()) else { return };
-        let names = self
-            .osdmap()
-            .into_iter()
-            .flat_map(|map| map.pools.iter().filter_map(|(id, _)| map.pool_name(*id)));
-        for pool in names.map(ToString::to_string).collect::<Vec<_>>() {
-            let command = json!({"prefix": "osd pool set", "pool": pool, "var": "min_size", "val": "1"});
-            self.send_request(leader, Request::Command(command));
-        }
-        self.run_for(SLACK);
+        self.set_min_size(|_| 1);
         let [victim, other] = [0, 1].map(|offset| OsdId(((self.plan.seed / 4 + offset) % 5) as i32));
 
         // The victim never gets the map with the short lease, and renews the long one until its host goes silent.
@@ -47,6 +39,7 @@ impl<P: Process> World<P> {
             self.expect_no_failure("false host failure", &[victim], Some(leader));
         }
         self.expect_no_failure("false host failure", &[victim, other], None);
+        self.drill_witnesses(victim);
 
         self.isolate_osd(victim);
         self.call_election_in_some_runs();
@@ -83,11 +76,52 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// The drill's silent hosts are cut off from the other OSDs too.
-    pub(super) fn probe_leases(&mut self, node: usize) {
-        let (incarnation, event) =
-            (self.nodes[node].incarnation, Event::LeasesProbed(LeaseState::Expired).into());
-        self.schedule(self.now, SimEvent::Session { node, incarnation, event });
+    /// Answers from the links: a PG renews its lease unless one of its OSDs is cut off from its peers.
+    pub(super) fn probe_leases(&mut self, node: usize, probes: &[LeaseProbe]) {
+        const EINVAL: i32 = -22;
+        let answer = |probe: &LeaseProbe| {
+            let acting = self.osdmap()?.placement().place(probe.member.pg)?.acting;
+            let has_lease = acting.into_iter().all(|osd| !self.without_peers.contains(&OsdId(osd)));
+            let reply = if has_lease { FirstReply::Leased(EINVAL) } else { FirstReply::Unleased };
+            (!self.without_peers.contains(&probe.member.osd)).then(|| vec![reply; probe.pairs.into()])
+        };
+        let event =
+            Event::LeasesProbed(probes.iter().map(|it| answer(it).unwrap_or_default()).collect()).into();
+        self.schedule(self.now, SimEvent::Session { node, incarnation: self.nodes[node].incarnation, event });
+    }
+
+    /// Checks that a host that only the monitors have lost is not failed if that would stop a PG.
+    fn drill_witnesses(&mut self, victim: OsdId) {
+        self.set_min_size(|size| size);
+        let stops_pgs =
+            self.osdmap().is_some_and(|map| map.placement().loss(&[(victim, 0)].into()).stops_pgs);
+        if stops_pgs {
+            self.isolate_osd(victim);
+            self.without_peers.remove(&victim);
+            if self.probe_hosts(&[victim], None, OUTAGE).is_some() {
+                self.violate(
+                    "false host failure",
+                    format!("osd.{victim} is down, although its PGs have leases"),
+                );
+            }
+            self.rejoin_osd(victim);
+            self.probe_hosts(&[], None, STEP * 2);
+        }
+        self.set_min_size(|_| 1);
+    }
+
+    fn set_min_size(&mut self, of_size: impl Fn(u8) -> u8) {
+        let pools = self.osdmap().into_iter().flat_map(|map| {
+            map.pools.iter().filter_map(|(id, pool)| Some((map.pool_name(*id)?.to_string(), pool.size)))
+        });
+        for (pool, size) in pools.collect::<Vec<_>>() {
+            let value = of_size(size).to_string();
+            let command = json!({"prefix": "osd pool set", "pool": pool, "var": "min_size", "val": value});
+            if let Some(leader) = self.leader() {
+                self.send_request(leader, Request::Command(command));
+            }
+        }
+        self.run_for(SLACK);
     }
 
     pub(super) fn osdmap(&self) -> Option<&OsdMap> {

@@ -145,7 +145,10 @@ impl<P: Process> World<P> {
             }
             let follows = consensus.learners().contains_key(&node.identity.name);
             let is_removed = voter.is_none() && !follows && core.consensus().has_ever_joined();
-            if is_removed && self.may_learn(index) && !self.may_look_copied(map, core.consensus().monmap()) {
+            if is_removed
+                && self.may_learn(index)
+                && !self.may_look_copied(index, map, core.consensus().monmap())
+            {
                 return Some(format!("{} was removed and continues as {}", name(index), role.as_str()));
             }
             if voter.is_some_and(|rank| !consensus.view().is_some_and(|view| view.members.contains(&rank))) {
@@ -156,10 +159,13 @@ impl<P: Process> World<P> {
     }
 
     /// Whether a monitor with the monmap `old` may take `new` for that of a copied store, and ignore it. If a majority was
-    /// replaced, only the time of the change tells the two apart, which needs correct clocks.
-    fn may_look_copied(&self, new: &MonMap, old: &MonMap) -> bool {
+    /// replaced, only the time of the change tells the two apart, which fails if a member's clock is behind this one's.
+    fn may_look_copied(&self, node: usize, new: &MonMap, old: &MonMap) -> bool {
         old.ranks.iter().filter(|name| new.rank_of(name).is_none()).count() >= old.majority()
-            && self.nodes.iter().any(|node| node.clock.wall_ms != 0)
+            && (self.nodes.iter()).any(|other| {
+                new.rank_of(&other.identity.name).is_some()
+                    && other.clock.wall_ms < self.nodes[node].clock.wall_ms
+            })
     }
 
     /// Whether a member of this monitor's own monmap is left to send it one without it. Only real sessions

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::op::wire_enum;
 use crate::addr::AddrVec;
-use crate::encode::{Decode, Encode};
+use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::feature_map::FeatureMap;
 use crate::id::{Epoch, Fsid, GlobalId, Pn, Rank, Version};
 
@@ -104,16 +104,16 @@ pub struct SessionFeatures {
 wire_enum! {
     /// The operation of a [`DaemonProbe`].
     DaemonProbeOp: u8, "daemon probe op" {
-        /// The daemon has a session with the sender: check that its address can be reached.
+        /// Sent up to version 0.3.0, and now ignored: the daemon has a session with the sender.
         Watch = 1,
-        /// The daemon's session with the sender has closed: check whether the daemon is still running.
+        /// Sent up to version 0.3.0, and now ignored: the daemon's session with the sender has closed.
         Lost = 2,
         /// To the leader: the sender reached the daemon before, and the daemon is now gone.
         Gone = 3,
     }
 }
 
-/// A step in the proof that a manager or MDS is dead.
+/// A member's evidence that a manager or MDS is dead.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct DaemonProbe {
@@ -145,7 +145,7 @@ pub struct HostSilence {
 
 /// To the other members: what the sender knows about hosts from its own sessions and probes. Hosts are IP addresses.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
-#[denc(version = 1, compat = 1)]
+#[denc(version = 2, compat = 1)]
 pub struct HostReport {
     /// Whether this only adds to `active` of the sender's last report.
     pub is_addition: bool,
@@ -155,6 +155,24 @@ pub struct HostReport {
     pub fenced: BTreeSet<String>,
     /// Why I/O would not resume within `mon_host_failure_timeout` if a host died now.
     pub obstacles: BTreeMap<String, String>,
+    /// The sender's `mon_host_failure_timeout` in milliseconds; 0 if it is off.
+    pub timeout_ms: Appended<u32>,
+}
+
+/// A last field that earlier versions do not send.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Appended<T>(pub Option<T>);
+
+impl<T: Encode> Encode for Appended<T> {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.0.iter().for_each(|value| value.encode(out));
+    }
+}
+
+impl<T: Decode> Decode for Appended<T> {
+    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        (input.remaining() > 0).then(|| T::decode(input)).transpose().map(Self)
+    }
 }
 
 /// The state of the sender's disk. The default value means healthy.

@@ -17,7 +17,7 @@ use crate::admin::items;
 use crate::cluster::{Cluster, RECOVERY_TIMEOUT};
 use crate::daemons::OSDS;
 
-/// A monitor that has just started assumes Ceph's default read lease for 36 s.
+/// A monitor that has just started assumes Ceph's default read lease for 36 s. New pools get their short lease at once.
 const LEASES_SHORT_AFTER: Duration = Duration::from_secs(40);
 
 impl Cluster {

@@ -13,7 +13,7 @@ import rados
 import rbd
 
 threading.excepthook = lambda error: (print(error.exc_value, file=sys.stderr), os._exit(1))
-cluster = rados.Rados(conffile="")
+cluster = rados.Rados(conffile="", conf={"objecter_inflight_ops": "100000"})
 cluster.connect()
 
 
@@ -44,6 +44,22 @@ def sweep(pool, *names):
             assert int(pool.read(name)) == value, f"{name} is stale"
         print("at", time.monotonic(), value)
         time.sleep(0.1)
+
+
+def flood(*pools):
+    """Sends 20 writes a second without waiting for them. After SIGUSR1 it sends 1,600 more within 1.6 s, as many VMs would.
+
+    If they block, they exceed what the OSDs admit from clients (osd_client_message_cap). Prints the number still in flight.
+    """
+    ios, burst, sent, done = [cluster.open_ioctx(pool) for pool in pools], [0], 0, []
+    signal.signal(signal.SIGUSR1, lambda *_: burst.__setitem__(0, 32))
+    while True:
+        for _ in range(50 if burst[0] else 1):
+            ios[sent % len(ios)].aio_write_full(f"flood{sent % 499}", b"x" * 512, oncomplete=lambda _: done.append(None))
+            sent += 1
+        burst[0] = max(0, burst[0] - 1)
+        print("at", time.monotonic(), sent - len(done))
+        time.sleep(0.05)
 
 
 def bystander(action, pool, monitor):

@@ -38,6 +38,11 @@ impl Recorder {
         Ok(fs::read_to_string(&self.output)?.split_inclusive('\n').filter_map(parse).collect())
     }
 
+    /// Makes the function `flood` send its burst.
+    pub(super) fn burst(&self) -> Result<()> {
+        self.process.signal(Signal::USR1)
+    }
+
     pub(super) fn finish(mut self) -> Result<()> {
         self.process.stop(Signal::TERM).map(drop)
     }

@@ -238,8 +238,7 @@ impl Process {
         let map = self.fleet.map();
         let release = [Release::Pacific, Release::Quincy, Release::Reef, Release::Squid];
         let release = release.into_iter().find(|release| release.number() >= map.require_osd_release);
-        let property =
-            |number| (format!("some_property_{number}").into(), format!("value of osd.{}", self.id).into());
+        let property = |number| (format!("some_property_{number}"), format!("value of osd.{}", self.id));
         MOSDBoot {
             paxos: paxos_header(self.epoch),
             superblock: Superblock {

@@ -1,6 +1,7 @@
 //! `mon_host_failure_timeout`: verdicts on silent hosts and their guards, read leases, the clients' timeouts, fencing.
 
 mod domains;
+mod obstacles;
 mod random_outages;
 
 use std::net::IpAddr;
@@ -8,10 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use mon_osdmap::OsdId;
-use mon_types::id::{GlobalId, Version};
-use mon_types::message::{
-    DaemonProbe, DaemonProbeOp, HostReport, HostSilence, MMgrBeacon, MMonSubscribe, Message, SubscribeItem,
-};
+use mon_types::id::Version;
+use mon_types::message::{HostReport, HostSilence, MMgrBeacon, MMonSubscribe, Message, SubscribeItem};
 use serde_json::json;
 
 use super::failover::become_peon;
@@ -20,8 +19,8 @@ use super::health_checks::{check, logged, run, set};
 use super::manager::available;
 use super::stretch::{boot_message, two_sites};
 use crate::effect::Effect;
-use crate::event::{IdOrigin, ProbeResult, SessionId};
-use crate::host_probe::Silence;
+use crate::event::{IdOrigin, SessionId};
+use crate::host_probe::{FirstReply, Silence};
 
 const OPTION: &str = "mon_host_failure_timeout";
 const CHECK: &str = "MON_HOST_FAILURE_TIMEOUT";
@@ -73,9 +72,19 @@ fn just_enabled() -> World {
 fn enabled() -> World {
     let mut world = just_enabled();
     BOTH.iter().for_each(|port| world.peer_send(&addrs(*port), HostReport::default()));
-    world.advance_secs(40);
+    shorten_leases(&mut world);
     world
 }
+
+/// Waits until the leases have shrunk step by step, and the old ones have ended.
+fn shorten_leases(world: &mut World) {
+    (0..14).for_each(|_| world.advance_secs(5));
+}
+
+/// What an OSD replies if the lease is valid, if it has expired, and if the OSD does not answer.
+const RENEWED: &[FirstReply] = &[FirstReply::Leased(-11), FirstReply::Leased(-22)];
+const EXPIRED: &[FirstReply] = &[FirstReply::Leased(-11), FirstReply::Unleased];
+const UNKNOWN: &[FirstReply] = &[];
 
 /// The leader and these peons find the hosts silent.
 fn silence(world: &mut World, hosts: &[i32], secs: u64, peons: &[u16]) {
@@ -145,7 +154,7 @@ fn guards_leave_a_silent_host_to_the_timeouts_of_ceph() {
 #[test]
 fn the_old_lease_is_waited_out_after_the_timeout_shrinks_also_across_an_election() {
     let mut world = just_enabled();
-    assert!(lease(&mut world).is_some_and(|lease| lease <= 2.0));
+    assert!(lease(&mut world).is_some_and(|lease| lease <= 9.0));
     world.lose_quorum();
     world.form_quorum();
     silence(&mut world, &[3], 15, BOTH);
@@ -174,21 +183,16 @@ fn a_host_that_came_back_does_not_fail_early_for_ten_minutes() {
 #[test]
 fn the_manager_goes_to_a_standby_that_is_known_to_be_on_another_host() {
     let mut world = enabled();
-    let beacon = |world: &mut World, name: &str, gid: u64, on: i32| {
-        let session = open_on(world, gid, &format!("mgr.{name}"), on);
+    let beacon = |world: &mut World, name: &str, id: u64, on: i32| {
+        let session = connect_from(world, id, &format!("mgr.{name}"), on);
+        let gid = world.services.state.sessions.find(session).unwrap().requester.global_id.0;
         let server_addrs = format!("v2:{}:6800/1", host(on)).parse().unwrap();
         world.client_send(session, 0, MMgrBeacon { available: false, server_addrs, ..available(name, gid) });
+        world.with(|services, cx| services.client_closed(cx, session));
     };
-    for (name, gid, on) in [("x", 11, 3), ("y", 12, 3), ("z", 13, 1), ("x", 11, 3)] {
-        beacon(&mut world, name, gid, on);
+    for (name, id, on) in [("x", 11, 3), ("y", 12, 3), ("z", 13, 1), ("x", 11, 3)] {
+        beacon(&mut world, name, id, on);
     }
-    let probe = DaemonProbe {
-        epoch: world.view.epoch,
-        op: DaemonProbeOp::Watch,
-        gid: GlobalId(11),
-        addrs: world.services.state.maps.mgr.map.active_addrs.clone(),
-    };
-    world.with(|services, cx| services.daemon_probed(cx, probe, ProbeResult::Alive));
     world.form_quorum();
     silence(&mut world, &[3], 2, BOTH);
     assert_eq!((down(&world), &*world.services.state.maps.mgr.map.active_name), (vec![3], "x"));
@@ -297,7 +301,7 @@ fn fencing_blocklists_a_host_that_is_down_until_it_is_lifted() {
     let fence = |ip: &str| json!({"prefix": "node fence", "ip": ip});
     let listed = |world: &mut World| world.text(&json!({"prefix": "osd blocklist ls"}));
     assert_eq!(
-        ["h3", "0.0.0.0", "192.0.2.13", "127.0.0.1"].map(|ip| world.run(&fence(ip)).code),
+        ["h9", "0.0.0.0", "192.0.2.13", "127.0.0.1"].map(|ip| world.run(&fence(ip)).code),
         [-22, -22, -1, -1]
     );
     silence(&mut world, &[3], 2, BOTH);
@@ -369,32 +373,4 @@ fn a_fenced_host_that_returns_is_a_health_warning_and_provides_a_manager_only_if
     run(&mut world, json!({"prefix": "node unfence", "ip": host(7)}));
     assert_eq!(run_manager(&mut world), (0, 12));
     assert_eq!(world.services.state.maps.mgr.map.standbys.len(), 1);
-}
-
-#[test]
-fn node_status_names_each_obstacle_and_health_warns_when_it_lasts() {
-    let mut world = enabled();
-    run(&mut world, json!({"prefix": "osd set-group", "flags": "nodown", "who": ["h1"]}));
-    let obstacles = [(host(2).to_string(), "mon.b has not reached it yet".to_owned())].into();
-    world.peer_send(&addrs(3301), HostReport { obstacles, ..HostReport::default() });
-    assert_eq!(
-        world.text(&json!({"prefix": "node status"})),
-        "127.0.0.1        slow: the quorum needs its monitor\n\
-         192.0.2.10 (h0)  fast: fails after 2 s\n\
-         192.0.2.11 (h1)  slow: nodown is set\n\
-         192.0.2.12 (h2)  slow: mon.b has not reached it yet\n\
-         192.0.2.13 (h3)  fast: fails after 2 s\n"
-    );
-    assert_eq!(check(&mut world, CHECK), [""; 0]);
-    world.advance_secs(120);
-    assert_eq!(check(&mut world, CHECK)[2], "host 192.0.2.11 would not fail quickly: nodown is set");
-}
-
-#[test]
-fn no_host_is_called_fast_before_it_is_probed() {
-    let mut world = enabled();
-    set(&mut world, OPTION, "0");
-    world.advance_secs(10);
-    set(&mut world, OPTION, "2");
-    assert!(!world.text(&json!({"prefix": "node status"})).contains("fast"));
 }

@@ -29,31 +29,26 @@ pub(crate) fn handle_get_config(read: &Read<'_>, asked: &MGetConfig) -> MConfig 
 
 fn config(view: &View<'_>, name: &EntityName, place: &EntityLocation) -> MConfig {
     let mut config = with_entity(view.maps, name, place, |entity| database(view).values(entity));
-    if let Some(timeout) = view.host_failure_timeout() {
-        add_host_failure_defaults(view, name, timeout, &mut config);
-    }
+    add_host_failure_defaults(view, name, &mut config);
     MConfig { config }
 }
 
-/// Adds the values that go with `mon_host_failure_timeout`. They are not stored, so none is left behind.
-fn add_host_failure_defaults(
-    view: &View<'_>,
-    name: &EntityName,
-    timeout: Duration,
-    config: &mut BTreeMap<String, String>,
-) {
-    let release = view.identity.release;
+/// Adds the values that go with `mon_host_failure_timeout`. They are not in the database, so none is left behind.
+fn add_host_failure_defaults(view: &View<'_>, name: &EntityName, config: &mut BTreeMap<String, String>) {
     let has_own_timeout = config.contains_key(opt::MON_CLIENT_PING_TIMEOUT.name());
     let mut add = |key: Key<Duration>, value: Duration| {
         config.entry(key.name().into()).or_insert_with(|| format!("{:.6}", value.as_secs_f64()));
     };
-    if !has_own_timeout {
-        // A client notices a dead monitor only when it pings.
-        add(opt::MON_CLIENT_PING_INTERVAL, (timeout / 4).min(opt::MON_CLIENT_PING_INTERVAL.default(release)));
+    if let Some(timeout) = view.host_failure_timeout().filter(|_| !has_own_timeout) {
+        // A client notices a dead monitor only when it pings. A live one gets the rest of the timeout, at least 1.5 s, to answer.
+        let interval = timeout / if timeout >= Duration::from_secs(3) { 2 } else { 4 };
+        let default = opt::MON_CLIENT_PING_INTERVAL.default(view.identity.release);
+        add(opt::MON_CLIENT_PING_INTERVAL, interval.min(default));
     }
-    if name.kind == EntityType::Mds {
-        // A client on the silent host reads its cache until its caps expire, so it must not be evicted any earlier.
-        add(opt::MDS_RECONNECT_TIMEOUT, fs::default_reconnect_timeout(view));
+    if name.kind == EntityType::Mds
+        && let Some(timeout) = fs::extended_reconnect_timeouts(view).get(&name.id)
+    {
+        add(opt::MDS_RECONNECT_TIMEOUT, *timeout);
     }
 }
 

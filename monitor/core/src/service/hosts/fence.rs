@@ -11,17 +11,17 @@ use mon_types::addr::{AddrType, EntityAddr};
 use mon_types::time::UTime;
 
 use super::reports::SIGN_OF_LIFE;
-use super::{ips, is_on};
+use super::{ips, is_on, readiness};
 use crate::command::timestamp;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};
-use crate::service::request::{Call, Errno, Failure, Prepared, Requester};
+use crate::service::request::{Answer, Call, Errno, Failure, Prepared, Requester};
 use crate::service::{Round, View, fs, mgr, osd};
 
 pub(super) const COMMANDS: &[Command] = &[
     write(
         "node fence",
-        "blocklist all clients of a dead host, to end their RBD locks and CephFS sessions",
+        "blocklist all clients of a dead host, given by IP address or CRUSH host, to end their RBD locks and CephFS sessions",
         fence,
     ),
     write(
@@ -51,16 +51,32 @@ fn all_clients(ip: IpAddr) -> EntityAddr {
     EntityAddr { kind: AddrType::Any, nonce: 0, socket: Some((ip, 0).into()) }
 }
 
-/// Returns the host, and the address that stands for all of its clients.
-fn parse_host(call: &Call) -> Result<(IpAddr, EntityAddr), Failure> {
+/// Returns the addresses that the argument stands for: itself, or the last ones of the OSDs of a CRUSH host.
+fn parse_host(round: &Round<'_>, call: &Call) -> Result<BTreeSet<IpAddr>, Failure> {
     let text = call.arguments.text("ip").unwrap_or_default();
-    let ip = text.parse::<IpAddr>().ok().map(|ip| ip.to_canonical()).filter(|ip| !ip.is_unspecified());
-    let ip = ip.ok_or_else(|| Failure::refused(Errno::EINVAL, format!("invalid IP address '{text}'")))?;
-    Ok((ip, all_clients(ip)))
+    let mut found: BTreeSet<_> = match text.parse::<IpAddr>() {
+        Ok(ip) => [ip.to_canonical()].into(),
+        Err(_) => {
+            let is_named =
+                |id| readiness::host_name(&round.view, round.live, id).is_some_and(|name| name == text);
+            let osds = round.osdmap().existing().filter(|(id, _)| is_named(*id));
+            osds.flat_map(|(_, osd)| ips(&osd.addrs.client)).collect()
+        }
+    };
+    found.retain(|ip| !ip.is_unspecified());
+    let text =
+        format!("invalid IP address '{text}', and no CRUSH host of that name has an OSD with an address");
+    if found.is_empty() { Err(Failure::refused(Errno::EINVAL, text)) } else { Ok(found) }
 }
 
 fn fence(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (ip, addr) = parse_host(call)?;
+    let lines = parse_host(round, call)?.into_iter().map(|ip| fence_address(round, call, ip));
+    Ok(Prepared::changed(CommandReply::done(lines.collect::<Result<Vec<_>, _>>()?.join("\n"))))
+}
+
+/// Returns the line of the reply.
+fn fence_address(round: &mut Round<'_>, call: &Call, ip: IpAddr) -> Result<String, Failure> {
+    let addr = all_clients(ip);
     if let Some(sign) = sign_of_life(round, ip).filter(|_| !call.arguments.switch("yes_i_really_mean_it")) {
         let text = format!(
             "host {ip} may be running: {sign}; its clients would lose their buffered writes. Wait, or pass \
@@ -82,9 +98,22 @@ fn fence(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     osd::blocklist_addrs(round, [addr], until);
     round.next_osdmap().next.old_blocklist.retain(|old| *old != addr);
-    Ok(Prepared::changed(CommandReply::done(format!(
-        "fenced all clients of {ip} until `ceph node unfence {ip}`"
-    ))))
+    let mut line = format!("fenced all clients of {ip} until `ceph node unfence {ip}`");
+    if !is_known(round, ip) {
+        line += &format!(
+            "\nwarning: no daemon in the maps has the address {ip}, and no client has connected from it since mon.{} \
+             started; check it for a typo",
+            round.identity.name
+        );
+    }
+    Ok(line)
+}
+
+fn is_known(round: &Round<'_>, ip: IpAddr) -> bool {
+    let monitors = round.monmap().mons.values().map(|it| &it.addrs);
+    let in_maps = monitors.chain(round.osdmap().existing().map(|(_, osd)| &osd.addrs.client)).flat_map(ips);
+    round.live.hosts.reports.has_seen(ip)
+        || in_maps.chain(readiness::other_daemons(&round.view)).any(|it| it == ip)
 }
 
 fn sign_of_life(round: &Round<'_>, ip: IpAddr) -> Option<String> {
@@ -123,5 +152,16 @@ pub(super) fn upkeep(round: &mut Round<'_>) {
 }
 
 fn unfence(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    Ok(osd::unblocklist(round, parse_host(call)?.1))
+    let (mut lines, mut has_changed) = (Vec::new(), false);
+    for ip in parse_host(round, call)? {
+        let prepared = osd::unblocklist(round, all_clients(ip));
+        has_changed |= matches!(prepared, Prepared::Changed(_));
+        if let Prepared::Changed(Answer::Command(reply)) | Prepared::Unchanged(Answer::Command(reply)) =
+            prepared
+        {
+            lines.push(reply.message);
+        }
+    }
+    let reply = CommandReply::done(lines.join("\n"));
+    Ok(if has_changed { Prepared::changed(reply) } else { Prepared::unchanged(reply) })
 }

@@ -46,6 +46,9 @@ pub(super) fn conflicting_settings(view: &View<'_>) -> Vec<String> {
     if view.option(opt::MON_HOST_FAILURE_TIMEOUT) < TIMEOUT_MIN {
         found.push(format!("the minimum of {} s applies", TIMEOUT_MIN.as_secs()));
     }
+    if timeout > view.option(opt::OSD_HEARTBEAT_GRACE) {
+        found.push("osd_heartbeat_grace is shorter, and marks the OSDs of a silent host down first".into());
+    }
     if config::values_anywhere(view, opt::MON_CLIENT_PING_TIMEOUT).next().is_some() {
         found.push("mon_client_ping_timeout is set, and decides when clients leave a dead monitor".into());
     }

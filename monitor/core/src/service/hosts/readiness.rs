@@ -5,14 +5,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use mon_options::opt;
 use mon_osdmap::OsdId;
-use mon_osdmap::map::MapFlags;
-use mon_osdmap::osd::OsdState;
 use mon_types::entity::EntityType;
 use serde_json::json;
 
-use super::{ips, watch};
+use super::guards::{self, Member};
+use super::{agreed_timeout, ips, record, watch};
 use crate::command::format;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read};
@@ -58,19 +56,36 @@ pub(super) fn update(here: &mut LocalContext<'_>) {
     live.readiness = Readiness { hosts: hosts.into(), slow_since };
 }
 
-/// Returns the hosts of the up OSDs, the MDS daemons and the active manager, each with its OSDs.
-fn daemon_hosts(view: &View<'_>) -> BTreeMap<IpAddr, BTreeSet<OsdId>> {
-    let others = view.maps.fs.map.daemons().map(|mds| &mds.addrs).chain([&view.maps.mgr.map.active_addrs]);
-    let mut hosts: BTreeMap<_, BTreeSet<_>> = others.flat_map(ips).map(|ip| (ip, BTreeSet::new())).collect();
+/// Returns the hosts of the up OSDs, the MDS daemons and the active manager, each with its OSDs and their CRUSH host.
+pub(super) fn daemon_hosts(view: &View<'_>, live: &Live) -> BTreeMap<IpAddr, BTreeMap<OsdId, i32>> {
+    let mut hosts: BTreeMap<_, BTreeMap<_, _>> =
+        other_daemons(view).map(|ip| (ip, BTreeMap::new())).collect();
     for (id, osd) in view.maps.osd.map.existing().filter(|(_, osd)| osd.is_up()) {
-        ips(&osd.addrs.client).for_each(|ip| _ = hosts.entry(ip).or_default().insert(id));
+        for ip in ips(&osd.addrs.client) {
+            let osds = hosts.entry(ip).or_default();
+            let bucket =
+                osds.values().next().copied().unwrap_or_else(|| osd::reporter_subtree(view, live, id));
+            osds.insert(id, bucket);
+        }
     }
     hosts
 }
 
+/// Returns the hosts of the MDS daemons and the active manager.
+pub(super) fn other_daemons<'a>(view: &View<'a>) -> impl Iterator<Item = IpAddr> + use<'a> {
+    view.maps.fs.map.daemons().map(|mds| &mds.addrs).chain([&view.maps.mgr.map.active_addrs]).flat_map(ips)
+}
+
+/// Returns the name of an OSD's CRUSH host.
+pub(super) fn host_name(view: &View<'_>, live: &Live, id: OsdId) -> Option<String> {
+    let bucket = live.config.crush.ancestors(id.0).next()?;
+    view.maps.osd.map.crush.type_and_name(bucket).map(|(_, name)| name.to_string())
+}
+
 /// Returns why this monitor would not vote to fail a daemon's host at the timeout.
 fn voting_obstacle(view: &View<'_>, live: &Live, ip: IpAddr) -> Option<String> {
-    let (timeout, name) = (view.host_failure_timeout()?, &view.identity.name);
+    let (timeout, name) =
+        (agreed_timeout(view, live).or_else(|| view.host_failure_timeout())?, &view.identity.name);
     match (live.hosts.watch.probes(ip), live.hosts.watch.has_reached(ip)) {
         (false, _) => Some(format!("mon.{name} does not probe it")),
         (true, false) => Some(format!("mon.{name} has not reached it yet")),
@@ -85,7 +100,7 @@ pub(super) fn own_obstacles(here: &LocalContext<'_>) -> BTreeMap<String, String>
     }
     let (view, live, name) = (&here.view, &*here.live, &here.view.identity.name);
     let obstacle = |ip: IpAddr| Some((ip.to_string(), voting_obstacle(view, live, ip)?));
-    let mut found: BTreeMap<_, _> = daemon_hosts(view).into_keys().filter_map(obstacle).collect();
+    let mut found: BTreeMap<_, _> = daemon_hosts(view, live).into_keys().filter_map(obstacle).collect();
     let slow = live.hosts.slow_sessions.iter().filter_map(|id| here.sessions.find(*id));
     if let Some(daemon) = slow.map(|it| &it.requester.entity).find(|it| it.kind != EntityType::Client) {
         let text = format!("{daemon} keeps reconnecting, and would take 30 s to leave mon.{name}");
@@ -95,59 +110,41 @@ pub(super) fn own_obstacles(here: &LocalContext<'_>) -> BTreeMap<String, String>
 }
 
 fn examine(view: &View<'_>, live: &Live) -> Vec<HostStatus> {
-    let (map, monmap, reports) = (&view.maps.osd.map, view.monmap(), live.hosts.reports.of_quorum(view));
-    let members: Vec<_> = reports.iter().filter_map(|(name, _)| monmap.mons.get(*name)).collect();
-    let with_daemons = daemon_hosts(view);
+    let (reports, with_daemons) = (live.hosts.reports.of_quorum(view), daemon_hosts(view, live));
+    let members: Vec<_> = reports.iter().filter_map(|(name, _)| view.monmap().mons.get(*name)).collect();
     let mut hosts = with_daemons.clone();
     members.iter().flat_map(|it| ips(&it.addrs)).for_each(|ip| _ = hosts.entry(ip).or_default());
-    let is_kept_up = |id: &OsdId| {
-        map.flags.contains(MapFlags::NODOWN)
-            || map.osd(*id).is_some_and(|osd| osd.state.contains(OsdState::NODOWN))
-            || osd::inherits_flag(view, live, *id, OsdState::NODOWN)
-    };
-    let ((all, up), is_off) = (view.maps.osd.counts(), view.option(opt::MON_HOST_FAILURE_TIMEOUT).is_zero());
-    let is_active = view.host_failure_timeout().is_some();
     // Together with such a host, any other would be more than one failure domain.
-    let silent = live
-        .hosts
-        .watch
-        .suspects()
-        .into_iter()
-        .find(|ip| with_daemons.get(ip).is_some_and(|osds| !osds.is_empty()));
-    let examine = |(ip, osds): (IpAddr, BTreeSet<OsdId>)| {
+    let suspects = live.hosts.watch.suspects();
+    let silent = suspects.iter().find(|ip| with_daemons.get(ip).is_some_and(|osds| !osds.is_empty()));
+    let examine = |(ip, osds): (IpAddr, BTreeMap<OsdId, i32>)| {
+        let objection = |member: &Member<'_>| {
+            // This monitor's report may be older than the option or the host.
+            let is_own = member.name == view.identity.name && with_daemons.contains_key(&ip);
+            is_own.then(|| voting_obstacle(view, live, ip)).flatten().or_else(|| match member.report {
+                Some(report) => report.obstacles.get(&ip.to_string()).cloned(),
+                None => Some(format!("mon.{} has sent no report", member.name)),
+            })
+        };
+        let mut obstacles = guards::obstacles(view, live, (&BTreeSet::from([ip]), &osds), objection);
+        // In these two cases the verdict would not be asked about this host alone.
         let monitors_left = members.iter().filter(|it| ips(&it.addrs).all(|own| own != ip)).count();
-        let ratio_at_last = f64::from((up + 1).saturating_sub(osds.len() as u32)) / f64::from(all.max(1));
-        let of_maps = [
-            (is_off, "mon_host_failure_timeout is not set"),
-            (!is_off && !is_active, "a ceph-mon is in the quorum"),
-            (monitors_left < monmap.majority(), "the quorum needs its monitor"),
-            (osds.iter().any(is_kept_up), "nodown is set"),
-            (
-                !osds.is_empty() && ratio_at_last < view.option(opt::MON_OSD_MIN_UP_RATIO),
-                "mon_osd_min_up_ratio keeps its OSDs up",
-            ),
-        ];
-        let mut obstacles: BTreeSet<String> =
-            of_maps.into_iter().filter(|it| it.0).map(|it| it.1.into()).collect();
-        obstacles.extend(reports.iter().filter(|_| is_active).filter_map(|(name, report)| match report {
-            Some(report) => report.obstacles.get(&ip.to_string()).cloned(),
-            None => Some(format!("mon.{name} has sent no report")),
-        }));
+        obstacles.extend(
+            (monitors_left < view.monmap().majority()).then(|| "the quorum needs its monitor".into()),
+        );
         obstacles.extend(silent.map(|ip| format!("{ip} is silent, but its OSDs are still up")));
-        // The reports may be older than the option or the host.
-        if obstacles.is_empty() && with_daemons.contains_key(&ip) {
-            obstacles.extend(voting_obstacle(view, live, ip));
-        }
-        let bucket = osds.first().and_then(|id| live.config.crush.ancestors(id.0).next());
-        let name = bucket.and_then(|item| map.crush.type_and_name(item)).map(|(_, name)| name.to_string());
+        let name = osds.keys().next().and_then(|id| host_name(view, live, *id));
         HostStatus { ip, name, obstacles: obstacles.into_iter().collect() }
     };
     hosts.into_iter().map(examine).collect()
 }
 
 fn status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let (hosts, timeout) = (examine(&read.view, read.live), read.host_failure_timeout().unwrap_or_default());
-    let warnings = super::health::conflicting_settings(&read.view);
+    let timeout =
+        agreed_timeout(&read.view, read.live).or_else(|| read.host_failure_timeout()).unwrap_or_default();
+    let (hosts, mut warnings) =
+        (examine(&read.view, read.live), super::health::conflicting_settings(&read.view));
+    warnings.extend(record::unprobed_daemons(&read.view));
     let text = || {
         let label = |host: &HostStatus| match &host.name {
             Some(name) => format!("{} ({name})", host.ip),

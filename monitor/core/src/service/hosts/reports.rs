@@ -5,17 +5,20 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use mon_types::addr::AddrVec;
-use mon_types::message::HostReport;
+use mon_types::message::{Appended, HostReport};
 
 use super::readiness;
 use crate::service::request::Requester;
-use crate::service::{LocalContext, View};
+use crate::service::{Live, LocalContext, View};
 
 /// Clients ping their monitor every 10 s.
 pub(super) const SIGN_OF_LIFE: Duration = Duration::from_secs(12);
 
 /// Clients stay with a silent monitor for 30 s, and then look for another.
 const CLIENTS_MOVE_WITHIN: Duration = Duration::from_secs(50);
+
+/// The most addresses that a monitor remembers having seen.
+const SEEN_MAX: usize = 65_536;
 
 #[derive(Debug, Default)]
 pub(super) struct Reports {
@@ -25,9 +28,20 @@ pub(super) struct Reports {
     in_quorum_at: BTreeMap<String, Duration>,
     /// When this monitor first saw the fence of each host that has a session.
     fenced_at: BTreeMap<IpAddr, Duration>,
+    /// The addresses that have had a session with any member, since this monitor's start.
+    seen: BTreeSet<IpAddr>,
 }
 
 impl Reports {
+    pub(super) fn has_seen(&self, ip: IpAddr) -> bool {
+        self.seen.contains(&ip) || self.seen.len() >= SEEN_MAX
+    }
+
+    fn remember(&mut self, report: &HostReport) {
+        let room = SEEN_MAX.saturating_sub(self.seen.len());
+        self.seen.extend(report.active.iter().filter_map(|ip| ip.parse::<IpAddr>().ok()).take(room));
+    }
+
     /// Returns a monitor that has just left the quorum, and may still have a client on this host.
     pub(super) fn absent_monitor_of(&self, view: &View<'_>, ip: IpAddr) -> Option<&String> {
         let members = self.of_quorum(view);
@@ -45,6 +59,17 @@ impl Reports {
         let is_current = |name: &str| quorum.all_moncluster || name == view.identity.name;
         names.map(|name| (name, self.by_monitor.get(name).filter(|_| is_current(name)))).collect()
     }
+}
+
+/// Returns the silence after which all members agree to fail a host: the longest of their timeouts, or `None` if one has
+/// the option off.
+pub(crate) fn agreed_timeout(view: &View<'_>, live: &Live) -> Option<Duration> {
+    let others =
+        live.hosts.reports.of_quorum(view).into_iter().filter(|(name, _)| *name != view.identity.name);
+    let mut timeouts = others.filter_map(|(_, report)| report?.timeout_ms.0).map(u64::from);
+    timeouts.try_fold(view.host_failure_timeout()?, |longest, ms| {
+        (ms > 0).then(|| longest.max(Duration::from_millis(ms)))
+    })
 }
 
 /// Renews this monitor's report. A new quorum gets it in any case.
@@ -73,11 +98,13 @@ pub(super) fn update(here: &mut LocalContext<'_>, is_new_quorum: bool) {
         fenced: fenced.map(|(ip, _)| ip.to_string()).collect(),
         active: last_seen.keys().map(ToString::to_string).collect(),
         obstacles: readiness::own_obstacles(here),
+        timeout_ms: Appended(u32::try_from(view.host_failure_timeout().unwrap_or_default().as_millis()).ok()),
     };
     let by_monitor = &mut here.live.hosts.reports.by_monitor;
     by_monitor.retain(|name, _| view.monmap().mons.contains_key(name));
     if is_new_quorum || by_monitor.get(&view.identity.name) != Some(&report) {
         send(here, &report);
+        here.live.hosts.reports.remember(&report);
         here.live.hosts.reports.by_monitor.insert(view.identity.name.clone(), report);
     }
 }
@@ -88,7 +115,10 @@ pub(crate) fn session_opened(here: &mut LocalContext<'_>, client: &Requester) {
     let (Some(own), Some(ip)) = (own, client.ip()) else { return };
     let ip = ip.to_canonical().to_string();
     if own.active.insert(ip.clone()) {
-        send(here, &HostReport { is_addition: true, active: BTreeSet::from([ip]), ..HostReport::default() });
+        let addition =
+            HostReport { is_addition: true, active: BTreeSet::from([ip]), ..HostReport::default() };
+        here.live.hosts.reports.remember(&addition);
+        send(here, &addition);
     }
 }
 
@@ -103,6 +133,7 @@ fn send(here: &mut LocalContext<'_>, report: &HostReport) {
 }
 
 pub(super) fn record(here: &mut LocalContext<'_>, from: &AddrVec, report: &HostReport) {
+    here.live.hosts.reports.remember(report);
     let (monmap, by_monitor) = (here.view.monmap(), &mut here.live.hosts.reports.by_monitor);
     let Some(name) = monmap.rank_of_addrs(from).and_then(|rank| monmap.name_of(rank)) else { return };
     if !report.is_addition {

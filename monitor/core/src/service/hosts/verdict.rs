@@ -9,67 +9,16 @@ use mon_options::opt;
 use mon_osdmap::OsdId;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
-use super::{MANY_HOSTS, ips, is_on, watch, witness};
-use crate::bug::{self, Bug};
-use crate::host_probe::LeaseState;
-use crate::service::{Live, LocalContext, Round, View, fs, log, mgr, osd};
+use super::guards::{self, Member, is_one_domain, is_one_host, may_be_wider, up_osds_on};
+use super::witness::LeaseState;
+use super::{MANY_HOSTS, ips, is_on, readiness, watch, witness};
+use crate::service::{LocalContext, Round, View, fs, log, mgr, osd};
+
+/// Votes and the OSDs' answers arrive within this time of the first vote. A verdict that is still missing then is logged.
+const OVERDUE_AFTER: Duration = Duration::from_secs(3);
 
 /// For each silent host, the outcomes that the cluster log has.
 pub(super) type Logged = BTreeMap<IpAddr, BTreeSet<String>>;
-
-/// Returns the up OSDs at these addresses, each with its CRUSH host. Several CRUSH hosts with one address, as for
-/// SSDs under a root of their own, count as the first.
-fn up_osds_on(view: &View<'_>, live: &Live, hosts: &BTreeSet<IpAddr>) -> BTreeMap<OsdId, i32> {
-    let up = view.maps.osd.map.existing().filter(|(_, osd)| osd.is_up() && is_on(&osd.addrs.client, hosts));
-    let mut by_address = BTreeMap::new();
-    let mut host = |id, addrs| {
-        *by_address.entry(ips(addrs).next()).or_insert_with(|| osd::reporter_subtree(view, live, id))
-    };
-    up.map(|(id, osd)| (id, host(id, &osd.addrs.client))).collect()
-}
-
-fn is_one_host(osds: &BTreeMap<OsdId, i32>) -> bool {
-    osds.values().min() == osds.values().max()
-}
-
-/// Whether the OSDs are on one host, or all their hosts are in one failure domain.
-fn is_one_domain(view: &View<'_>, live: &Live, osds: &BTreeMap<OsdId, i32>) -> bool {
-    let hosts = osds.values().collect::<BTreeSet<_>>().len();
-    hosts <= 1
-        || bug::is_on(Bug::SeveralHostsFail)
-        || domains(view, live, osds).values().any(|it| it.len() == hosts)
-}
-
-/// Returns the buckets above the OSDs over whose type a pool spreads its replicas, each with the hosts of those OSDs.
-fn domains(view: &View<'_>, live: &Live, osds: &BTreeMap<OsdId, i32>) -> BTreeMap<i32, BTreeSet<i32>> {
-    let (map, mut types) = (&view.maps.osd.map, BTreeSet::new());
-    for rule in map.pools.iter().filter_map(|(_, pool)| map.crush.rule(pool.crush_rule.into())) {
-        types.extend(rule.failure_domains());
-    }
-    // The rule of a stretch cluster often names each site instead.
-    types.extend(map.stretch.enabled.then_some(map.stretch.bucket));
-    let is_domain = |item: &i32| map.crush.bucket(*item).is_some_and(|it| types.contains(&it.type_id.into()));
-    let mut found = BTreeMap::<_, BTreeSet<_>>::new();
-    for (id, host) in osds {
-        for domain in live.config.crush.ancestors(id.0).filter(is_domain) {
-            found.entry(domain).or_default().insert(*host);
-        }
-    }
-    found
-}
-
-/// Whether one silent host may be the start or the sequel of a wider outage: it shares its failure domain with other
-/// hosts, or another host has just been failed.
-fn may_be_wider(view: &View<'_>, live: &Live, osds: &BTreeMap<OsdId, i32>) -> bool {
-    let (map, watch) = (&view.maps.osd.map, &live.hosts.watch);
-    let is_elsewhere = |id: OsdId| map.is_up(id) && !osds.contains_key(&id);
-    watch.unanswering().len() > watch.suspect_count()
-        || domains(view, live, osds)
-            .keys()
-            .flat_map(|it| map.crush.devices_under(*it))
-            .map(OsdId)
-            .any(is_elsewhere)
-}
 
 /// Collects the evidence that a verdict on the suspects may need.
 pub(super) fn prepare(here: &mut LocalContext<'_>) {
@@ -81,73 +30,123 @@ pub(super) fn prepare(here: &mut LocalContext<'_>) {
     }
 }
 
+/// Why silent hosts are not failed.
+enum Hold {
+    /// Evidence is still expected.
+    Wait(String),
+    Reject(String),
+}
+
 pub(super) fn upkeep(round: &mut Round<'_>) {
-    let Some(timeout) = round.host_failure_timeout() else { return };
-    let silent = round.live.hosts.votes.unanimous(&round.view, |vote| vote.silence.duration >= timeout);
+    let (timeout, votes) = (round.host_failure_timeout(), &round.live.hosts.votes);
+    if votes.hosts() == 0 {
+        return;
+    }
+    let silent = votes.unanimous(&round.view, |vote| timeout.is_some_and(|it| vote.silence.duration >= it));
     // Votes outlast the probes of a host whose daemons have all been failed.
     let mut suspects = round.live.hosts.watch.suspects();
     // A dead host with the only MDS stays a suspect. An objection to it must not hold for all later ones.
-    let (agreed, map) = (round.live.hosts.votes.unanimous(&round.view, |vote| vote.may_fail), round.osdmap());
+    let (agreed, map) = (votes.unanimous(&round.view, |vote| vote.may_fail), round.osdmap());
     if !agreed.is_empty() && agreed != silent {
         let up = map.existing().filter(|(_, osd)| osd.is_up());
         let with_osds: BTreeSet<_> = up.flat_map(|(_, osd)| ips(&osd.addrs.client)).collect();
         suspects.retain(|ip| with_osds.contains(ip) || agreed.contains(ip) || !silent.contains(ip));
     }
-    let silent = &silent & &suspects;
-    if silent.is_empty() {
-        return;
+    let (silent, mut awaited) = (&silent & &suspects, None);
+    if !silent.is_empty() {
+        let osds = up_osds_on(&round.view, round.live, &suspects);
+        match decide(round, &silent, &suspects, &osds) {
+            Ok(()) => fail_daemons(round, &silent, &osds),
+            Err(Hold::Wait(reason)) => awaited = Some(reason),
+            Err(Hold::Reject(reason)) => log_rejection(round, &silent, &reason),
+        }
     }
-    let osds = up_osds_on(&round.view, round.live, &suspects);
-    match check_guards(round, &silent, &suspects, &osds) {
-        Ok(true) => fail_daemons(round, &silent, &osds),
-        Ok(false) => {}
-        Err(reason) => log_once(round, &silent, &format!("Ceph's timeouts apply, because {reason}")),
-    }
+    log_overdue(round, &silent, awaited);
 }
 
-/// Returns whether the hosts fail now, or the reason why they must not.
-fn check_guards(
+fn decide(
     round: &mut Round<'_>,
     silent: &BTreeSet<IpAddr>,
     suspects: &BTreeSet<IpAddr>,
     osds: &BTreeMap<OsdId, i32>,
-) -> Result<bool, String> {
-    let live = &*round.live;
-    if !is_one_domain(&round.view, live, osds) || suspects.len() > osds.len() + MANY_HOSTS {
-        return Err("more than one failure domain does not answer".into());
-    }
-    let agreed = live.hosts.votes.unanimous(&round.view, |vote| vote.may_fail);
-    let mut own = silent
-        .iter()
-        .filter_map(|ip| watch::objection(&round.view, live, *ip, live.hosts.votes.shortest(*ip)));
-    if let Some(objection) = own.next() {
-        return Err(objection);
-    }
-    if !silent.is_subset(&agreed) {
-        return Err("another monitor knows of a longer lease or timeout, or a recent outage".into());
-    }
-    if !osds.keys().all(|id| osd::can_mark_down(round, *id)) {
-        return Err("nodown or mon_osd_min_up_ratio keeps an OSD up".into());
+) -> Result<(), Hold> {
+    let agreed = round.live.hosts.votes.unanimous(&round.view, |vote| vote.may_fail);
+    let objection = |member: &Member<'_>| {
+        silent.iter().find_map(|ip| {
+            let (live, is_own) = (&*round.live, member.name == round.identity.name);
+            let own =
+                is_own.then(|| watch::objection(&round.view, live, *ip, live.hosts.votes.shortest(*ip)));
+            own.flatten().or_else(|| missing_vote(round, member, *ip).filter(|_| !agreed.contains(ip)))
+        })
+    };
+    let obstacles = guards::obstacles(&round.view, round.live, (suspects, osds), objection);
+    if !obstacles.is_empty() {
+        return Err(Hold::Reject(Vec::from_iter(obstacles).join("; ")));
     }
     // The hosts of a rack, or the pods of a host, go silent up to a second apart, and fail together.
-    if silent != suspects || osds.is_empty() {
-        return Ok(silent == suspects);
+    if let Some(other) = suspects.difference(silent).next() {
+        return Err(Hold::Wait(format!("{other} is silent too, but not for all monitors")));
+    }
+    if osds.is_empty() {
+        return Ok(());
     }
     let may_be_wider = may_be_wider(&round.view, round.live, osds);
-    let Some(case) = round.live.hosts.witnesses.case(&round.view, osds) else { return Ok(false) };
-    let Some(loss) = &case.loss else { return Ok(false) };
-    let is_harmless = is_one_host(osds) && !loss.stops_pgs;
+    let unmapped = || Hold::Wait("its PGs are not mapped yet".into());
+    let case = round.live.hosts.witnesses.case(&round.view, osds).ok_or_else(unmapped)?;
+    let is_harmless = is_one_host(osds) && !case.loss.as_ref().ok_or_else(unmapped)?.stops_pgs;
     if is_harmless && !may_be_wider {
-        return Ok(true);
+        return Ok(());
     }
     case.probe_at.get_or_insert(round.view.now.mono);
     match case.leases {
-        None => Ok(false),
-        Some(LeaseState::Expired) => Ok(true),
-        Some(LeaseState::Renewed) => Err("other OSDs still reach it".into()),
-        Some(LeaseState::Unknown) if is_harmless => Ok(true),
-        Some(LeaseState::Unknown) => Err("no other OSD has confirmed that it is cut off".into()),
+        None => Err(Hold::Wait("no other OSD has answered yet".into())),
+        Some(LeaseState::Expired) => Ok(()),
+        Some(LeaseState::Renewed) => Err(Hold::Reject("other OSDs still reach it".into())),
+        Some(LeaseState::Unknown) if is_harmless => Ok(()),
+        Some(LeaseState::Unknown) => {
+            Err(Hold::Reject("no other OSD has confirmed that it is cut off".into()))
+        }
     }
+}
+
+/// Returns why a member has not agreed to fail a host.
+fn missing_vote(round: &Round<'_>, member: &Member<'_>, ip: IpAddr) -> Option<String> {
+    let (vote, name) = (round.live.hosts.votes.find(round.now.mono, ip, member.rank), member.name);
+    let reported = member.report.and_then(|report| report.obstacles.get(&ip.to_string())).cloned();
+    match vote.filter(|vote| !vote.silence.duration.is_zero()) {
+        Some(vote) if vote.may_fail => None,
+        Some(_) => reported
+            .or_else(|| Some(format!("mon.{name} has a longer timeout or lease, or a recent sign of life"))),
+        None => reported.or_else(|| Some(format!("mon.{name} has not reported it as silent"))),
+    }
+}
+
+/// Logs each silence that has outlasted the timeout for any member, and has no line yet.
+fn log_overdue(round: &mut Round<'_>, silent: &BTreeSet<IpAddr>, awaited: Option<String>) {
+    let timeout = round.host_failure_timeout();
+    let mut overdue = round.live.hosts.votes.any(|vote| {
+        (timeout.is_some() || vote.may_fail)
+            && vote.silence.duration > timeout.unwrap_or_default()
+            && round.now.mono >= vote.first_received_at + OVERDUE_AFTER
+    });
+    overdue.retain(|ip| !round.live.hosts.verdicts.contains_key(ip));
+    if overdue.is_empty() {
+        return;
+    }
+    let with_daemons = readiness::daemon_hosts(&round.view, round.live);
+    for (ip, osds) in with_daemons.iter().filter(|(ip, _)| overdue.contains(ip)).take(MANY_HOSTS) {
+        let host = BTreeSet::from([*ip]);
+        let mut reasons =
+            guards::obstacles(&round.view, round.live, (&host, osds), |it| missing_vote(round, it, *ip));
+        reasons.extend(awaited.clone().filter(|_| silent.contains(ip)));
+        if !reasons.is_empty() {
+            log_rejection(round, &host, &Vec::from_iter(reasons).join("; "));
+        }
+    }
+}
+
+fn log_rejection(round: &mut Round<'_>, hosts: &BTreeSet<IpAddr>, reason: &str) {
+    log_once(round, hosts, &format!("Ceph's timeouts apply, because {reason}"));
 }
 
 /// Marks the OSDs down but not dead. The MDS and manager services replace their daemons in the same round.

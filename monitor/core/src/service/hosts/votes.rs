@@ -21,12 +21,28 @@ pub(super) struct Votes(BTreeMap<IpAddr, BTreeMap<Rank, Vote>>);
 pub(super) struct Vote {
     pub(super) silence: Silence,
     pub(super) may_fail: bool,
+    /// When this leader got the first and the last vote of this silence.
+    pub(super) first_received_at: Duration,
     received_at: Duration,
 }
 
 impl Votes {
     pub(super) fn hosts(&self) -> usize {
         self.0.len()
+    }
+
+    pub(super) fn has(&self, ip: IpAddr) -> bool {
+        self.0.contains_key(&ip)
+    }
+
+    /// Returns a member's current vote on a host.
+    pub(super) fn find(&self, now: Duration, ip: IpAddr, member: Rank) -> Option<&Vote> {
+        self.0.get(&ip)?.get(&member).filter(|vote| now < vote.received_at + VOTE_TTL)
+    }
+
+    /// Returns the hosts for which any member has a vote that `counts`.
+    pub(super) fn any(&self, counts: impl Fn(&Vote) -> bool) -> BTreeSet<IpAddr> {
+        self.0.iter().filter(|(_, votes)| votes.values().any(&counts)).map(|(ip, _)| *ip).collect()
     }
 
     pub(super) fn expire(&mut self, now: Duration) {
@@ -81,6 +97,8 @@ pub(super) fn record(here: &mut LocalContext<'_>, from: Option<Rank>, vote: &Hos
     let (true, Some(from), Ok(ip)) = (is_current, from, vote.ip.parse()) else { return };
     let silence = Silence { duration: Duration::from_millis(vote.silent_ms.into()), probes: vote.probes };
     let votes = here.live.hosts.votes.0.entry(ip).or_default();
-    votes.insert(from, Vote { silence, may_fail: vote.may_fail, received_at: here.view.now.mono });
+    let (now, earlier) = (here.view.now.mono, votes.get(&from).filter(|it| !it.silence.duration.is_zero()));
+    let first_received_at = earlier.map_or(now, |it| it.first_received_at);
+    votes.insert(from, Vote { silence, may_fail: vote.may_fail, first_received_at, received_at: now });
     super::schedule_count(here);
 }

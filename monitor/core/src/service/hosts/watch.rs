@@ -6,10 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use mon_options::opt;
-use mon_types::addr::AddrVec;
 use mon_types::id::GlobalId;
 
-use super::votes;
+use super::{record, votes};
 use crate::bug::{self, Bug};
 use crate::effect::Effect;
 use crate::host_probe::{HostWatch, Silence};
@@ -22,18 +21,11 @@ const HOSTS_MAX: usize = 2048;
 const PROBES_MIN: u32 = 16;
 /// A host that has come back from a failure is left to Ceph's timeouts for this long.
 const FLAPPING_TIME: Duration = Duration::from_secs(600);
-/// A daemon may be reached before this monitor has the map that lists it.
-const MAP_DELAY_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct Watch {
     /// What the daemon probes.
     current: Arc<HostWatch>,
-    /// The addresses of managers and MDS daemons that are on the host of their session. Others are not probed: a daemon
-    /// must not be able to direct monitors to any host.
-    verified: BTreeMap<GlobalId, AddrVec>,
-    /// Until when the newest of them may be missing from the maps.
-    awaits_map_until: Duration,
     /// The hosts that have answered. One that never did may be behind a firewall.
     reached: BTreeSet<IpAddr>,
     /// The hosts that this monitor has voted on since their last answer.
@@ -64,6 +56,10 @@ impl Watch {
         self.suspects.iter().chain(failed).copied().collect()
     }
 
+    pub(super) fn has_voted(&self) -> bool {
+        !self.voted.is_empty()
+    }
+
     pub(super) fn probes(&self, ip: IpAddr) -> bool {
         self.current.ports.contains_key(&ip)
     }
@@ -82,44 +78,21 @@ impl Watch {
     }
 }
 
-/// Records that a manager or MDS was reached at the address that its session comes from.
-pub(crate) fn daemon_reached(here: &mut LocalContext<'_>, gid: GlobalId, addrs: &AddrVec) {
-    if here.live.hosts.watch.verified.insert(gid, addrs.clone()).as_ref() != Some(addrs) {
-        here.live.hosts.watch.awaits_map_until = here.view.now.mono + MAP_DELAY_MAX;
-        update(here);
-    }
-}
-
-/// Notices at once that the daemons of a silent host have been failed: it may answer again before the next tick.
-pub(super) fn maps_changed(here: &mut LocalContext<'_>) {
-    let watch = &here.live.hosts.watch;
-    if here.view.now.mono < watch.awaits_map_until
-        || here.host_failure_timeout().is_some() && !watch.voted.is_empty()
-    {
-        update(here);
-    }
-}
-
 /// Updates the hosts to probe. They stay the same during an election.
 pub(super) fn update(here: &mut LocalContext<'_>) {
     let view = here.view;
     let Some(quorum) = view.quorum else { return };
-    let (watch, timeout, manager) =
-        (&mut here.live.hosts.watch, view.host_failure_timeout(), &view.maps.mgr.map);
-    let mds = view.maps.fs.map.daemons().map(|mds| (GlobalId(mds.gid.0), &mds.addrs));
-    let in_map: BTreeMap<_, _> =
-        mds.chain(timeout.map(|_| (GlobalId(manager.active_gid), &manager.active_addrs))).collect();
-    let is_listed = |gid: &GlobalId, addrs: &AddrVec| in_map.get(gid) == Some(&addrs);
-    watch.verified.retain(|gid, addrs| view.now.mono < watch.awaits_map_until || is_listed(gid, addrs));
+    let (watch, timeout) = (&mut here.live.hosts.watch, view.host_failure_timeout());
     watch.failed.retain(|_, failure| view.now.mono < failure.at + FLAPPING_TIME);
     let mut wanted = HostWatch::default();
     if quorum.all_moncluster && !quorum.learner {
-        let others =
-            watch.verified.iter().filter(|(gid, addrs)| is_listed(gid, addrs)).map(|(_, addrs)| addrs);
-        let others = others.filter(|_| view.option(opt::MON_FAST_FAILOVER));
+        let mut others = record::probed_daemons(&view);
+        others.retain(|gid, _| timeout.is_some() || *gid != GlobalId(view.maps.mgr.map.active_gid));
         let osds = timeout.into_iter().flat_map(|_| view.maps.osd.map.existing());
         let osds = osds.filter(|(_, osd)| osd.is_up()).map(|(_, osd)| &osd.addrs.client);
-        for socket in others.chain(osds).flat_map(|addrs| addrs.0.iter()).filter_map(|addr| addr.socket) {
+        for socket in
+            others.values().chain(osds).flat_map(|addrs| addrs.0.iter()).filter_map(|addr| addr.socket)
+        {
             let ip = socket.ip().to_canonical();
             if !ip.is_unspecified() && (wanted.ports.len() < HOSTS_MAX || wanted.ports.contains_key(&ip)) {
                 wanted.ports.entry(ip).or_default().insert(socket.port());
@@ -138,7 +111,6 @@ pub(super) fn update(here: &mut LocalContext<'_>) {
         }
         watch.current = wanted.into();
         here.out.push(Effect::WatchHosts(watch.current.clone()));
-        here.live.hosts.verdicts.retain(|ip, _| watch.suspects.contains(ip));
         here.live.hosts.witnesses.forget();
     }
 }

@@ -9,14 +9,37 @@ use std::time::Duration;
 use mon_osdmap::OsdId;
 use mon_osdmap::placement::{Loss, PgMember};
 
+use crate::bug::{self, Bug};
 use crate::effect::Effect;
-use crate::host_probe::{LeaseProbe, LeaseState};
+use crate::host_probe::{FirstReply, LeaseProbe, LeaseReplies};
 use crate::job::{Computed, Job};
+use crate::service::request::Errno;
 use crate::service::{LocalContext, View, osd};
 
 const PROBES_MAX: usize = 32;
 /// The pause before OSDs that gave no answer are asked again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+
+/// What an OSD's replies show. Of several, the greatest counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum LeaseState {
+    Unknown,
+    Expired,
+    Renewed,
+}
+
+impl LeaseState {
+    /// Without a lease, a primary queues the request that needs one, and a replica answers it with `EAGAIN`.
+    fn of(replies: &LeaseReplies) -> Self {
+        let has_lease =
+            |reply: &FirstReply| matches!(reply, FirstReply::Leased(code) if *code != Errno::EAGAIN.code());
+        match replies.iter().any(has_lease) && !bug::is_on(Bug::ValidLeaseIgnored) {
+            true => Self::Renewed,
+            false if replies.is_empty() => Self::Unknown,
+            false => Self::Expired,
+        }
+    }
+}
 
 /// The leader's findings about the OSDs of the suspect hosts.
 #[derive(Debug, Default)]
@@ -75,7 +98,8 @@ pub(super) fn advance(here: &mut LocalContext<'_>, lost: BTreeMap<OsdId, i32>) {
             *at = view.now.mono + RETRY_INTERVAL;
             let placement = map.placement();
             let probe = |member: &PgMember| {
-                let acting = placement.place(member.pg)?.acting.into_iter().map(OsdId);
+                let mapping = placement.place(member.pg)?;
+                let acting = mapping.acting.into_iter().map(OsdId);
                 let others =
                     acting.filter(|id| *id != member.osd && map.is_up(*id) && !lost.contains_key(id));
                 Some(LeaseProbe {
@@ -83,6 +107,8 @@ pub(super) fn advance(here: &mut LocalContext<'_>, lost: BTreeMap<OsdId, i32>) {
                     member: *member,
                     addrs: map.addrs(member.osd)?.client.clone(),
                     epoch: map.epoch,
+                    // The lease of a replica lapses for a moment before each renewal.
+                    pairs: if mapping.acting_primary == Some(member.osd.0) { 1 } else { 2 },
                 })
             };
             Effect::ProbeLeases(loss.witnesses.iter().filter_map(probe).take(PROBES_MAX).collect())
@@ -100,8 +126,9 @@ pub(crate) fn loss_computed(here: &mut LocalContext<'_>, loss: Loss) {
 
 /// Handles the OSDs' answer. A valid lease may be the last one, if the OSDs have lost the hosts a moment after the
 /// monitors. So they are asked once more when it has ended.
-pub(crate) fn leases_probed(here: &mut LocalContext<'_>, state: LeaseState) {
-    let now = here.view.now.mono;
+pub(crate) fn leases_probed(here: &mut LocalContext<'_>, replies: &[LeaseReplies]) {
+    let (now, state) =
+        (here.view.now.mono, replies.iter().map(LeaseState::of).fold(LeaseState::Unknown, Ord::max));
     let lease_end = now.saturating_add(osd::longest_lease(here.live, now));
     record(here, |case| {
         let was_renewed = case.leases == Some(LeaseState::Renewed);

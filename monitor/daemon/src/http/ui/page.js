@@ -54,7 +54,11 @@ function showTiles({ status, overview, backup, time }) {
   const { health, quorum } = status;
   const known = status.ready ? "" : "last known: ";
   const checks = Object.keys(health.checks).filter((code) => !health.muted?.includes(code)).length;
-  tile("health", health.status || UNKNOWN, status.ready ? SEVERITY[health.status] : "dim", `${known}${checks} failed checks`);
+  if (status.ready) {
+    tile("health", health.status || UNKNOWN, SEVERITY[health.status], `${checks} failed checks`);
+  } else {
+    tile("health", "unknown", "dim", `${known}${health.status || UNKNOWN}`);
+  }
   const voters = quorum.members.filter((member) => member.rank != null).length;
   if (quorum.leader) {
     const note = `${quorum.names.length} of ${voters} in quorum, epoch ${quorum.election_epoch}`;

@@ -1,12 +1,18 @@
-//! The findings of `mon doctor`, and the store's usage.
+//! The findings of `mon doctor`, the cause of stalled I/O, and the store's usage.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::http::StatusCode;
 use axum::{Extension, Json};
+use bytes::Bytes;
+use mon_osdmap::OsdMap;
+use mon_types::encode::Decode;
+use serde_json::json;
 
-use crate::doctor::{Doctor, Finding, PrefixUsage};
+use super::command_bytes;
+use crate::doctor::{Doctor, Finding, PrefixUsage, StallReport, StallVerdict, unblamed};
 use crate::http::AppState;
 use crate::http::access::{Access, AccessView, Authorized};
 use crate::http::problem::Problem;
@@ -20,6 +26,27 @@ use crate::http::problem::Problem;
 )]
 pub(super) async fn findings(Authorized(state): Authorized) -> Result<Json<Vec<Finding>>, Problem> {
     Ok(Json(doctor(&state)?.examine(&state.core.status()).await))
+}
+
+/// Find the cause of stalled I/O
+///
+/// Asks each up OSD for its operations in flight, and takes up to 9 s. Changes nothing.
+#[utoipa::path(
+    get, path = "/v1/stall", tag = "cluster",
+    responses((status = OK, description = "The culprit, if the evidence singles one out.", body = StallReport), Problem)
+)]
+pub(super) async fn stall(Authorized(state): Authorized) -> Result<Json<StallReport>, Problem> {
+    const MAP_TIMEOUT: Duration = Duration::from_millis(1500);
+    let doctor = doctor(&state)?;
+    let read = command_bytes(&state, json!({"prefix": "osd getmap"}), Bytes::new());
+    let reply =
+        if state.core.status().ready { tokio::time::timeout(MAP_TIMEOUT, read).await.ok() } else { None };
+    Ok(Json(match reply.and_then(|reply| OsdMap::from_bytes(&reply.ok()?.output).ok()) {
+        Some(map) => doctor.examine_osds(map).await,
+        None => {
+            unblamed(StallVerdict::Unclear, "the OSDs were not examined, because that takes a quorum".into())
+        }
+    }))
 }
 
 /// Get the usage of the store by prefix

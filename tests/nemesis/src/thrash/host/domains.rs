@@ -1,4 +1,5 @@
 //! The benchmark of wide failures: a host of a degraded cluster, a rack, or a site dies without a sound, with the leader.
+//! A second client then fills the surviving OSDs' client throttles.
 //! Before that, the outages that must fail no daemon are tried on the same cluster.
 
 use std::collections::BTreeMap;
@@ -115,9 +116,11 @@ fn measure(plan: Plan<'_>, number: u8, case: Case, program: Kind, settings: &str
     let kernel = (case == Case::Kernel).then(|| lab.start_kernel()).transpose()?;
     let crowd =
         (case == Case::Crowd).then(|| Crowd::start(&lab.cluster, hosts[0], "--clients=1000")).transpose()?;
+    let flood = Recorder::start(&lab.cluster, lab.cluster.client_slot(), &["flood", lab.pool()])?;
     client.wait_for_more(40)?;
     let before = client.records()?.len();
     lab.kill_victims()?;
+    flood.burst()?;
     crowd.map(Crowd::finish).transpose()?;
     client.wait_for_more(20)?;
     let kernel_gaps = kernel.map(Kernel::longest_gaps).transpose()?.into_iter().flatten();

@@ -1,5 +1,5 @@
 //! The benchmark of a host failure: the host of the leader, an OSD, the active MDS and the active manager dies without
-//! a sound. The clients were connected to its monitor.
+//! a sound. The clients were connected to its monitor, and another one fills the surviving OSDs' client throttles.
 
 use std::fs;
 use std::sync::{Mutex, PoisonError};
@@ -13,10 +13,12 @@ use serde_json::json;
 use super::kernel::Kernel;
 use super::{LEASES_SHORT_AFTER, wait_for_io};
 use crate::cluster::{Cluster, Kind, Plan, RECOVERY_TIMEOUT};
+use crate::daemons::REPLICATED;
 use crate::member::PORT;
 use crate::thrash::clients::Clients;
 use crate::thrash::daemon_fault::active_manager;
 use crate::thrash::probe::{lock, longest_gap};
+use crate::thrash::recorder::Recorder;
 
 /// ceph-mon with timeouts of about 5 s. It fails daemons that pause for as long.
 pub(super) const TUNED: &str = "osd_heartbeat_grace=5 osd_heartbeat_interval=1 osd_mon_report_interval=1 mon_lease=2 \
@@ -119,6 +121,7 @@ fn measure(plan: Plan<'_>, number: u8, program: Kind, settings: &str, cpus: &Mut
     let (mut clients, mut kernel) = populate(&mut cluster, victim)?;
     wait::hold(WARM_UP.max(LEASES_SHORT_AFTER.saturating_sub(created.elapsed())));
     ensure!(cluster.wait_for_quorum()? == victim, "the leader has changed");
+    let flood = Recorder::start(&cluster, cluster.client_slot(), &["flood", REPLICATED])?;
     kernel.start_writes()?;
 
     let start = Instant::now();
@@ -129,6 +132,7 @@ fn measure(plan: Plan<'_>, number: u8, program: Kind, settings: &str, cpus: &Mut
     for daemon in cluster.daemons.iter_mut().filter(|daemon| daemon.slot == victim) {
         daemon.process.stop(Signal::KILL)?;
     }
+    flood.burst()?;
     let manager = std::thread::scope(|scope| {
         let has_failed_over =
             || Ok(active_manager(&cluster).is_ok_and(|name| name == "mgr.y").then(|| start.elapsed()));
@@ -140,6 +144,7 @@ fn measure(plan: Plan<'_>, number: u8, program: Kind, settings: &str, cpus: &Mut
     })?;
     wait_for_io(&mut clients)?;
     let [rados, cephfs] = [&clients.rados, &clients.cephfs].map(|times| longest_gap(&lock(times), start));
+    flood.finish()?;
     let resumed = Instant::now();
     let [kernel_rbd, kernel_cephfs] = kernel.longest_gaps()?;
 

@@ -5,10 +5,11 @@ use mon_types::message::HostReport;
 use serde_json::json;
 
 use super::{
-    BOTH, World, addrs, answer_all, boot_message, down, enabled, host, logged, open_on, run, silence,
+    BOTH, EXPIRED, RENEWED, UNKNOWN, World, addrs, answer_all, boot_message, down, enabled, host, logged,
+    open_on, run, silence,
 };
 use crate::effect::Effect;
-use crate::host_probe::LeaseState;
+use crate::host_probe::FirstReply;
 
 /// Adds a pool with a replica in each site: hosts 0 and 1, and hosts 2 and 3.
 fn with_sites() -> World {
@@ -27,7 +28,7 @@ fn with_sites() -> World {
 }
 
 /// Answers the leader's question about these silent hosts. Returns whether it has asked.
-fn witness(world: &mut World, hosts: &[i32], answer: LeaseState) -> bool {
+fn witness(world: &mut World, hosts: &[i32], answer: &[FirstReply]) -> bool {
     (0..8).for_each(|_| silence(world, hosts, 3, BOTH));
     assert_eq!(down(world), [0; 0]);
     let asked = world.effects.extract_if(.., |effect| matches!(effect, Effect::ProbeLeases(_))).last();
@@ -40,7 +41,7 @@ fn witness(world: &mut World, hosts: &[i32], answer: LeaseState) -> bool {
         assert!(hosts.iter().any(|lost| acting.contains(lost)));
         assert_eq!(acting.iter().filter(|osd| !hosts.contains(osd)).count(), others + 1);
     }
-    world.with(|services, cx| services.leases_probed(cx, answer));
+    world.with(|services, cx| services.leases_probed(cx, &[vec![], answer.to_vec()]));
     silence(world, hosts, 3, BOTH);
     true
 }
@@ -50,28 +51,26 @@ fn a_wide_verdict_needs_the_osds_to_have_lost_the_hosts_too() {
     let mut at_min_size = enabled();
     run(&mut at_min_size, json!({"prefix": "osd pool set", "pool": "data", "var": "min_size", "val": "3"}));
     for (mut world, hosts) in [(at_min_size, &[3][..]), (with_sites(), &[2, 3])] {
-        assert!(witness(&mut world, hosts, LeaseState::Renewed));
-        assert!(!witness(&mut world, hosts, LeaseState::Expired), "the answer holds for one lease");
+        assert!(witness(&mut world, hosts, RENEWED));
+        assert!(!witness(&mut world, hosts, EXPIRED), "the answer holds for one lease");
         let [line] = logged(&mut world, "Host 192.0.2.13 is silent").try_into().unwrap();
         assert!(line.ends_with("other OSDs still reach it"), "{line}");
         answer_all(&mut world);
-        assert!(witness(&mut world, hosts, LeaseState::Unknown));
-        assert!(witness(&mut world, hosts, LeaseState::Expired));
+        assert!(witness(&mut world, hosts, UNKNOWN));
+        assert!(witness(&mut world, hosts, EXPIRED));
         assert_eq!(down(&world), hosts);
     }
 }
 
 #[test]
 fn a_valid_lease_is_checked_once_more_when_it_has_ended() {
-    for answer in [LeaseState::Expired, LeaseState::Renewed, LeaseState::Unknown] {
+    for answer in [EXPIRED, RENEWED, UNKNOWN] {
         let mut world = with_sites();
-        assert!(witness(&mut world, &[2], LeaseState::Renewed));
+        assert!(witness(&mut world, &[2], RENEWED));
         assert!((0..3).any(|_| witness(&mut world, &[2], answer)));
-        match answer {
-            LeaseState::Expired => assert_eq!(down(&world), [2]),
-            LeaseState::Renewed | LeaseState::Unknown => {
-                assert!(!(0..6).any(|_| witness(&mut world, &[2], LeaseState::Expired)));
-            }
+        match answer == EXPIRED {
+            true => assert_eq!(down(&world), [2]),
+            false => assert!(!(0..6).any(|_| witness(&mut world, &[2], EXPIRED))),
         }
     }
 }
@@ -79,23 +78,23 @@ fn a_valid_lease_is_checked_once_more_when_it_has_ended() {
 #[test]
 fn hosts_of_two_domains_do_not_fail_while_their_ports_return_one_by_one() {
     let mut world = with_sites();
-    assert!(!witness(&mut world, &[1, 2], LeaseState::Expired));
+    assert!(!witness(&mut world, &[1, 2], EXPIRED));
     world.with(|services, cx| services.host_probed(cx, host(1), None));
     world.advance_secs(5);
-    assert!(!witness(&mut world, &[2], LeaseState::Expired));
+    assert!(!witness(&mut world, &[2], EXPIRED));
     answer_all(&mut world);
-    assert!(witness(&mut world, &[2], LeaseState::Expired));
+    assert!(witness(&mut world, &[2], EXPIRED));
     assert_eq!(down(&world), [2]);
 }
 
 #[test]
 fn the_first_host_of_a_domain_is_not_failed_while_other_osds_reach_it() {
     let mut world = with_sites();
-    assert!(witness(&mut world, &[2], LeaseState::Renewed));
+    assert!(witness(&mut world, &[2], RENEWED));
     let status = world.text(&json!({"prefix": "node status"}));
     assert!(status.contains("(h0)  slow: 192.0.2.12 is silent, but its OSDs are still up"), "{status}");
     answer_all(&mut world);
-    assert!(witness(&mut world, &[2], LeaseState::Unknown));
+    assert!(witness(&mut world, &[2], UNKNOWN));
     assert_eq!(down(&world), [2]);
 }
 

@@ -13,9 +13,9 @@ use rand_chacha::ChaCha12Rng;
 use serde_json::json;
 
 use super::super::stretch::uuid;
-use super::{BOTH, OPTION, World, boot, host, run, set, silence};
+use super::{BOTH, EXPIRED, OPTION, RENEWED, World, boot, host, run, set, shorten_leases, silence};
 use crate::effect::Effect;
-use crate::host_probe::{LeaseProbe, LeaseState};
+use crate::host_probe::{LeaseProbe, LeaseReplies};
 
 const TIMEOUT_SECS: u64 = 2;
 /// A failed OSD is up again this long after its link.
@@ -59,14 +59,10 @@ impl Outage {
         pgs.map(|(pg, min_size)| state(&pg.acting, min_size)).collect()
     }
 
-    fn lease(&self, map: &OsdMap, probe: &LeaseProbe, second: u64) -> LeaseState {
+    fn lease(&self, map: &OsdMap, probe: &LeaseProbe, second: u64) -> LeaseReplies {
         let pg = probe.member.pg;
         let acting = &map.placement().place_pool(pg.pool)[pg.seed as usize].acting;
-        if acting.iter().any(|osd| self.cuts_off(*osd, second)) {
-            LeaseState::Expired
-        } else {
-            LeaseState::Renewed
-        }
+        if acting.iter().any(|osd| self.cuts_off(*osd, second)) { EXPIRED.into() } else { RENEWED.into() }
     }
 
     /// Reports the probes of one second, answers the leader's questions, and boots the OSDs that have returned.
@@ -85,8 +81,9 @@ impl Outage {
             silence(world, &silent, second, BOTH);
             for effect in std::mem::take(&mut world.effects) {
                 let Effect::ProbeLeases(probes) = effect else { continue };
-                let answer = probes.iter().map(|it| self.lease(world.services.osdmap(), it, second)).max();
-                world.with(|services, cx| services.leases_probed(cx, answer.unwrap_or_default()));
+                let replies: Vec<_> =
+                    probes.iter().map(|it| self.lease(world.services.osdmap(), it, second)).collect();
+                world.with(|services, cx| services.leases_probed(cx, &replies));
             }
         }
     }
@@ -127,7 +124,8 @@ fn cluster(rng: &mut ChaCha12Rng, racks: i32, hosts: i32) -> World {
         run(&mut world, json!({"prefix": "osd pool set", "pool": pool, "var": "min_size", "val": min_size}));
     }
     set(&mut world, OPTION, &TIMEOUT_SECS.to_string());
-    (0..3).for_each(|_| world.advance_secs(40));
+    world.advance_secs(40);
+    shorten_leases(&mut world);
     (0..hosts).for_each(|number| world.with(|services, cx| services.host_probed(cx, host(number), None)));
     world
 }

@@ -11,10 +11,8 @@ use serde_json::json;
 
 use super::super::harness::{World, addrs};
 use super::super::health_checks::{check, logged, run, set};
-use super::fast_failover::complete_probes;
 use super::{Mds, active_and_standby, create_fs, map};
 use crate::effect::Effect;
-use crate::event::ProbeResult;
 use crate::host_probe::Silence;
 
 const HOST: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
@@ -39,7 +37,6 @@ fn an_mds_whose_host_every_member_finds_silent_gets_a_shorter_grace() {
     ] {
         let (was_reached, probes, silent_ms, has_message) = case;
         let (mut world, a, b) = active_and_standby();
-        complete_probes(&mut world, ProbeResult::Alive);
         if was_reached {
             world.with(|services, cx| services.host_probed(cx, HOST, None));
         }
@@ -67,11 +64,8 @@ fn an_mds_whose_host_every_member_finds_silent_gets_a_shorter_grace() {
 }
 
 #[test]
-fn only_verified_addresses_are_probed_and_none_beside_a_ceph_mon() {
+fn no_host_is_probed_beside_a_ceph_mon() {
     let (mut world, _, _) = active_and_standby();
-    world.advance_secs(5);
-    assert_eq!(watched_hosts(&world), 0);
-    complete_probes(&mut world, ProbeResult::Alive);
     assert_eq!(watched_hosts(&world), 1);
     world.view.all_moncluster = false;
     world.form_quorum();
@@ -90,26 +84,51 @@ fn configure(world: &mut World, setting: &str) {
 }
 
 #[test]
-fn the_reconnect_timeout_covers_the_last_renewal_and_the_lifetime_of_caps() {
-    let (mut world, _, b) = active_and_standby();
-    let what = [("config".to_owned(), SubscribeItem { start: Version(0), flags: 0 })].into();
-    world.client_send(b.session, 0, MMonSubscribe { what, hostname: String::new() });
-    for (setting, expected) in [
-        ("mon/mon_host_failure_timeout=2", 75.0),
-        ("session_timeout=120", 135.0),
-        ("mds.a/mds_beacon_grace=40", 160.0),
-        ("mds/mds_reconnect_timeout=100", 100.0),
+fn the_reconnect_timeout_covers_the_lifetime_of_caps_only_after_a_failover_on_a_silent_host() {
+    for (settings, is_silent, expected) in [
+        ("", false, None),
+        ("", true, Some(75.0)),
+        ("session_timeout=120", true, Some(135.0)),
+        ("session_timeout=120 mds.a/mds_beacon_grace=40", true, Some(160.0)),
     ] {
+        let (mut world, _, mut b) = active_and_standby();
+        let what = [("config".to_owned(), SubscribeItem { start: Version(0), flags: 0 })].into();
+        world.client_send(b.session, 0, MMonSubscribe { what, hostname: String::new() });
+        configure(&mut world, "mon/mon_host_failure_timeout=2");
+        settings.split_whitespace().for_each(|setting| configure(&mut world, setting));
+        let silence = Silence { duration: Duration::from_secs(1), probes: 1 };
+        for report in [None, is_silent.then_some(silence)] {
+            world.with(|services, cx| services.host_probed(cx, HOST, report));
+        }
+        run(&mut world, json!({"prefix": "mds fail", "role_or_gid": "a"}));
+        let mut sent = None;
+        let mut pass = |world: &mut World| {
+            world.advance_secs(5);
+            for reply in world.take_replies(b.session) {
+                if let Message::Config(it) = reply.message {
+                    sent = it.config.get("mds_reconnect_timeout").map(|text| text.parse::<f64>().unwrap());
+                }
+            }
+            b.send_beacon(world, MdsState::REPLAY);
+            sent
+        };
+        assert_eq!(pass(&mut world), expected, "{settings}");
+        let restarted = world.restarted().unwrap();
+        assert_eq!(restarted.state.maps.hosts.caps_valid_until.len(), usize::from(is_silent));
+        let lasted = 5 + 5 * (1..100).find(|_| pass(&mut world).is_none()).unwrap();
+        assert_eq!(f64::from(lasted), expected.unwrap_or(10.0), "{settings}");
+    }
+}
+
+#[test]
+fn health_names_a_reconnect_timeout_that_delays_the_failover() {
+    let (mut world, ..) = active_and_standby();
+    for setting in ["mon/mon_host_failure_timeout=2", "session_timeout=120", "mds/mds_reconnect_timeout=100"]
+    {
         assert_eq!(check(&mut world, "MON_HOST_FAILURE_TIMEOUT"), [""; 0]);
         configure(&mut world, setting);
-        world.advance_secs(5);
-        let sent = world.take_replies(b.session).into_iter().rev().find_map(|reply| match reply.message {
-            Message::Config(sent) => sent.config["mds_reconnect_timeout"].parse::<f64>().ok(),
-            _ => None,
-        });
-        assert_eq!(sent, Some(expected), "{setting}");
     }
-    assert!(check(&mut world, "MON_HOST_FAILURE_TIMEOUT")[1].ends_with("is replaced only after 60.0 s"));
+    assert!(check(&mut world, "MON_HOST_FAILURE_TIMEOUT")[1].ends_with("is replaced only after 35.0 s"));
 }
 
 #[test]
@@ -138,7 +157,6 @@ fn a_silent_mds_keeps_its_rank_for_the_time_that_the_reconnect_timeout_lacks() {
         elsewhere.socket = elsewhere.addrs.msgr2_socket();
         let mut b = b.start(&mut world);
         settings.split_whitespace().for_each(|setting| configure(&mut world, setting));
-        complete_probes(&mut world, ProbeResult::Alive);
         world.with(|services, cx| services.host_probed(cx, HOST, None));
         world.view.members.pop_last();
         world.form_quorum();

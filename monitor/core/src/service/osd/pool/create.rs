@@ -192,7 +192,7 @@ fn build_pool_with(
 
 /// Adds a new pool to the pending map.
 pub(super) fn add_pool(round: &mut Round<'_>, id: PoolId, name: &str, mut pool: Pool) {
-    super::read_lease::init(&round.view, &mut pool);
+    super::read_lease::init(&round.view, round.live, &mut pool);
     let next = round.next_osdmap().next;
     next.new_pool_max = Some(id);
     next.new_pools.insert(id, pool);

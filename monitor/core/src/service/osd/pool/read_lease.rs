@@ -3,17 +3,21 @@
 //! The lease is the pool option `read_lease_interval`, because no ceph.conf can override that
 //! (`PGPool::get_readable_interval`). A value that the monitors have set is 1 µs short of a whole millisecond. So it is
 //! told from an administrator's by any later leader, and nothing else is stored.
+//!
+//! A lease shrinks by less than half at a time, one old lease apart. Otherwise the replicas' old acknowledgements would outlast
+//! the new lease, and a PG whose lease then expired would stay `laggy` for good (`PeeringState::proc_lease_ack`).
 
 use std::time::Duration;
 
 use mon_options::opt;
 use mon_osdmap::OsdMap;
+use mon_osdmap::map::MapFlags;
 use mon_osdmap::pool::{OptionValue, Pool, PoolOption};
 use mon_types::message::MMonCommand;
 use serde_json::json;
 
 use crate::service::osd::epoch::pending::request_epoch;
-use crate::service::{LocalContext, Round, View, config};
+use crate::service::{Live, LocalContext, Round, View, config, hosts};
 
 const OPTION: &str = "read_lease_interval";
 const MARK: Duration = Duration::from_micros(1);
@@ -27,6 +31,9 @@ pub(in crate::service::osd) struct Leases {
     current: Option<Duration>,
     /// A longer one from before, and until when an OSD may hold it.
     earlier: (Duration, Duration),
+    /// The longest lease that is not the administrator's, and when it may shrink again.
+    managed: Option<Duration>,
+    next_step_at: Duration,
 }
 
 /// Returns a pool's own lease.
@@ -65,15 +72,35 @@ pub(crate) fn default_lease(view: &View<'_>) -> Duration {
     from_secs(grace.as_secs_f64() * config::values_anywhere(view, ratio).fold(view.option(ratio), f64::max))
 }
 
-/// Returns the lease that the monitors give the pools: none if the administrator has chosen a ratio, and never one
-/// that is longer than Ceph's.
-fn wanted_lease(view: &View<'_>) -> Option<Duration> {
-    let ratio = opt::OSD_POOL_DEFAULT_READ_LEASE_RATIO;
-    let timeout =
-        view.host_failure_timeout().filter(|_| config::values_anywhere(view, ratio).next().is_none())?;
-    let lease =
-        timeout.min(from_secs(view.option(opt::OSD_HEARTBEAT_GRACE).as_secs_f64() * view.option(ratio)));
+/// Returns the lease that the monitors give the pools, which is never longer than Ceph's. There is none if the administrator
+/// has chosen a ratio, or no host can be failed: with a short lease, reads wait for a silent replica.
+fn wanted_lease(view: &View<'_>, live: &Live) -> Option<Duration> {
+    let (ratio, flags) = (opt::OSD_POOL_DEFAULT_READ_LEASE_RATIO, view.maps.osd.map.flags);
+    let timeout = hosts::agreed_timeout(view, live).filter(|_| {
+        config::values_anywhere(view, ratio).next().is_none()
+            && !flags.contains(MapFlags::NODOWN)
+            && !flags.contains(MapFlags::NOUP)
+    })?;
+    mark(timeout.min(from_secs(view.option(opt::OSD_HEARTBEAT_GRACE).as_secs_f64() * view.option(ratio))))
+}
+
+fn mark(lease: Duration) -> Option<Duration> {
     Duration::from_millis(u64::try_from(lease.as_millis()).ok()?).checked_sub(MARK)
+}
+
+/// Returns a pool's next lease on the way to the wanted one.
+fn next_lease(
+    pool: &Pool,
+    wanted: Option<Duration>,
+    default: Duration,
+    may_shrink: bool,
+) -> Option<Duration> {
+    let (own, wanted) = (lease_of(pool), wanted?);
+    match own.unwrap_or(default) {
+        current if current <= wanted => Some(wanted),
+        current if may_shrink => mark(current / 16 * 9).max(Some(wanted)),
+        _ => own,
+    }
 }
 
 fn set_lease(pool: &mut Pool, lease: Option<Duration>) {
@@ -85,19 +112,21 @@ fn set_lease(pool: &mut Pool, lease: Option<Duration>) {
 }
 
 /// Gives a new pool its lease from the start, so that no longer one must be waited out.
-pub(super) fn init(view: &View<'_>, pool: &mut Pool) {
-    set_lease(pool, wanted_lease(view));
+pub(super) fn init(view: &View<'_>, live: &Live, pool: &mut Pool) {
+    set_lease(pool, wanted_lease(view, live));
 }
 
 /// Sets, changes or removes the leases that are not the administrator's.
 pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
-    let wanted = wanted_lease(&round.view);
-    let is_due = |pool: &Pool| lease_of(pool) != wanted && lease_of(pool).is_none_or(is_marked);
+    let (wanted, default) = (wanted_lease(&round.view, round.live), default_lease(&round.view));
+    let may_shrink = round.now.mono >= round.live.osd.leases.next_step_at;
+    let next = |pool: &Pool| next_lease(pool, wanted, default, may_shrink);
+    let is_due = |pool: &Pool| lease_of(pool) != next(pool) && lease_of(pool).is_none_or(is_marked);
     for (id, _) in round.osdmap().pools.iter().filter(|(_, pool)| is_due(pool)) {
         let mut map = round.next_osdmap();
         let epoch = map.next.epoch;
         if let Some(pool) = map.pool_mut(*id).filter(|pool| is_due(pool)) {
-            set_lease(pool, wanted);
+            set_lease(pool, next(pool));
             pool.last_change = epoch;
             request_epoch(round);
         }
@@ -123,7 +152,13 @@ pub(in crate::service::osd) fn track(here: &mut LocalContext<'_>) {
     let (view, default) = (here.view, default_lease(&here.view));
     let leases = view.maps.osd.map.pools.iter().map(|(_, pool)| lease_of(pool).unwrap_or(default));
     let longest = leases.max().unwrap_or_default();
-    let Leases { current, earlier: (lease, until) } = &mut here.live.osd.leases;
+    let pools = view.maps.osd.map.pools.iter().filter(|(_, pool)| chosen_lease(pool).is_none());
+    let now_managed = pools.map(|(_, pool)| lease_of(pool).unwrap_or(default)).max().unwrap_or(default);
+    let Leases { current, earlier: (lease, until), managed, next_step_at } = &mut here.live.osd.leases;
+    let was_managed = managed.replace(now_managed).unwrap_or(default);
+    if was_managed > now_managed {
+        *next_step_at = view.now.mono.saturating_add(was_managed);
+    }
     // The pools may have got their leases just before this process started.
     let at_startup = if longest.is_zero() { longest } else { default };
     let previous = current.replace(longest).unwrap_or(at_startup);
@@ -138,7 +173,7 @@ pub(in crate::service::osd) fn track(here: &mut LocalContext<'_>) {
 }
 
 /// Returns the longest read lease that an OSD may hold now.
-pub(crate) fn longest_lease(live: &crate::service::Live, now: Duration) -> Duration {
-    let Leases { current, earlier: (lease, until) } = live.osd.leases;
+pub(crate) fn longest_lease(live: &Live, now: Duration) -> Duration {
+    let Leases { current, earlier: (lease, until), .. } = live.osd.leases;
     current.unwrap_or(Duration::MAX).max(if now < until { lease } else { Duration::ZERO })
 }
