@@ -80,11 +80,11 @@ use crate::command::table::Table;
 use crate::config::{Config, Identity, Settings};
 use crate::cx::Cx;
 use crate::effect::{Effect, Effects, Halt, Level, ReplyTarget};
-use crate::event::{DiskUse, LocalCheck, RequestId};
+use crate::event::RequestId;
 use crate::now::Now;
 use crate::quorum::{ConsensusCommand, QuorumView, ScrubReport};
 use crate::service::config::ConfigDb;
-use crate::service::health::{self, Health};
+use crate::service::health::Health;
 use crate::service::mgr::Mgr;
 use crate::service::osd::Osd;
 use crate::service::{Service, State, auth, hosts, log, monmap};
@@ -448,22 +448,6 @@ impl Operations {
         .into_iter()
         .flatten()
         .min()
-    }
-
-    pub fn set_disk_usage(&mut self, cx: &mut Cx<'_>, disk: DiskUse) {
-        health::update_disk_usage(&mut self.state.local_context(cx), disk);
-    }
-
-    /// Returns whether this monitor's disk is down to `mon_data_avail_crit`.
-    #[must_use]
-    pub fn is_disk_full(&self) -> bool {
-        let DiskUse { bytes_available, bytes_total, .. } = self.state.live.health.disk;
-        let percent = bytes_available.saturating_mul(100).checked_div(bytes_total);
-        percent.is_some_and(|percent| percent <= self.state.settings.disk_error_percent)
-    }
-
-    pub fn set_local_check(&mut self, cx: &mut Cx<'_>, code: &'static str, check: Option<LocalCheck>) {
-        health::set_local_check(&mut self.state.local_context(cx), code, check);
     }
 
     pub fn request_global_id(&mut self, cx: &mut Cx<'_>, request: RequestId) {

@@ -73,7 +73,7 @@ impl Pacer {
 impl Operations {
     /// On the leader: queues a write for the next value, or holds it for a later OSD map epoch.
     pub(super) fn enqueue(&mut self, now: Duration, operation: Operation) {
-        if is_peering_request(&operation) {
+        if is_peering_request(self.osdmap(), &operation) {
             return self.hold_peering(now, operation);
         }
         if is_restart(&operation) {

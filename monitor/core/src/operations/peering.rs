@@ -1,4 +1,5 @@
 //! Batches the requests of peering PGs into few OSD map epochs: `up_thru`, `pg_temp` and reports of created PGs.
+//! Beacons that change the map share these epochs.
 //!
 //! After a change every OSD sends some, each when it has processed the map. I/O waits for them, so the first epoch
 //! comes soon, after a wait that grows with the number of OSDs. The interval then doubles with each epoch up to
@@ -9,11 +10,13 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use mon_options::opt;
+use mon_osdmap::OsdMap;
 use mon_types::message::Message;
 
 use super::Operations;
 use super::operation::Operation;
 use super::pacing::configured;
+use crate::service::osd::beacon_needs_epoch;
 
 /// The longest wait of a request whose interval has passed: the default of `paxos_min_wait`.
 const FIRST_WAIT_MAX: Duration = Duration::from_millis(50);
@@ -31,7 +34,7 @@ pub(super) struct Peering {
     is_storm: bool,
     /// The number of epochs for requests since peering has started, and the time of the last.
     epochs: u32,
-    last_epoch_at: Duration,
+    pub(super) last_epoch_at: Duration,
 }
 
 impl Peering {
@@ -40,8 +43,12 @@ impl Peering {
     }
 }
 
-pub(super) fn is_peering_request(operation: &Operation) -> bool {
-    matches!(operation.message, Message::OsdAlive(_) | Message::OsdPgTemp(_) | Message::OsdPgCreated(_))
+pub(super) fn is_peering_request(map: &OsdMap, operation: &Operation) -> bool {
+    match &operation.message {
+        Message::OsdAlive(_) | Message::OsdPgTemp(_) | Message::OsdPgCreated(_) => true,
+        Message::OsdBeacon(beacon) => beacon_needs_epoch(map, &operation.requester, beacon),
+        _ => false,
+    }
 }
 
 impl Operations {

@@ -1,4 +1,4 @@
-//! Passes the results of the daemon's probes to `service/hosts.rs`.
+//! Passes what the daemon has measured to the services: probes of daemons, hosts and leases, the disk, and local checks.
 
 use std::net::IpAddr;
 
@@ -7,9 +7,9 @@ use mon_types::id::GlobalId;
 
 use super::Operations;
 use crate::cx::Cx;
-use crate::event::ProbeResult;
+use crate::event::{DiskUse, LocalCheck, ProbeResult};
 use crate::host_probe::{LeaseReplies, Silence};
-use crate::service::hosts;
+use crate::service::{health, hosts};
 
 impl Operations {
     /// A result of `Effect::WatchDaemons`.
@@ -25,5 +25,21 @@ impl Operations {
     /// The result of an `Effect::ProbeLeases`.
     pub fn leases_probed(&mut self, cx: &mut Cx<'_>, replies: &[LeaseReplies]) {
         hosts::leases_probed(&mut self.state.local_context(cx), replies);
+    }
+
+    pub fn set_disk_usage(&mut self, cx: &mut Cx<'_>, disk: DiskUse) {
+        health::update_disk_usage(&mut self.state.local_context(cx), disk);
+    }
+
+    /// Returns whether this monitor's disk is down to `mon_data_avail_crit`.
+    #[must_use]
+    pub fn is_disk_full(&self) -> bool {
+        let DiskUse { bytes_available, bytes_total, .. } = self.state.live.health.disk;
+        let percent = bytes_available.saturating_mul(100).checked_div(bytes_total);
+        percent.is_some_and(|percent| percent <= self.state.settings.disk_error_percent)
+    }
+
+    pub fn set_local_check(&mut self, cx: &mut Cx<'_>, code: &'static str, check: Option<LocalCheck>) {
+        health::set_local_check(&mut self.state.local_context(cx), code, check);
     }
 }

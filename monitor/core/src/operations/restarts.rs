@@ -1,7 +1,8 @@
 //! Batches the boots and orderly stops of OSDs into few OSD map epochs.
 //!
 //! A lone request is proposed at once. Those that follow it closely wait until the requests pause. If they do not pause,
-//! as after a power cut, they share one epoch per second with the requests of peering PGs, as with ceph-mon.
+//! as after a power cut, they share one epoch per second with the requests of peering PGs, as with ceph-mon. So do boots
+//! that go on after a pause: each of their epochs would restart the peering, and prime `pg_temp` again.
 
 use std::time::Duration;
 
@@ -13,12 +14,18 @@ use super::operation::Operation;
 use super::pacing::configured;
 use super::peering::INTERVAL_MAX;
 
+/// Boots belong together if they are at most this many intervals apart.
+const STORM_INTERVALS: u32 = 3;
+
 #[derive(Debug, Default)]
 pub(super) struct Restarts {
     /// Requests that wait, and boots whose OSD had to be marked down first.
     pub(super) held: Vec<Operation>,
     /// The time from which the next request counts as a lone one.
     quiet_at: Duration,
+    /// The time at which the last boots are over, and whether they have gone on after a pause.
+    boots_end_at: Duration,
+    is_scattered: bool,
     /// The time at which the held requests are released if no other follows, and the latest time for that.
     release_at: Duration,
     release_by: Duration,
@@ -35,11 +42,23 @@ impl Operations {
         let min_wait = configured(settings, opt::PAXOS_MIN_WAIT).unwrap_or_default();
         let restarts = &mut self.restarts;
         let is_lone = now >= restarts.quiet_at;
-        if is_lone && restarts.held.is_empty() {
+        restarts.is_scattered &= now < restarts.boots_end_at;
+        if matches!(operation.message, Message::OsdBoot(_)) && !pause.is_zero() {
+            restarts.is_scattered |= is_lone && now < restarts.boots_end_at;
+            restarts.boots_end_at = now + STORM_INTERVALS * interval;
+        }
+        if restarts.held.is_empty() && restarts.is_scattered {
+            restarts.release_by =
+                restarts.release_by.max(self.peering.last_epoch_at + interval).max(now + min_wait);
+        } else if restarts.held.is_empty() && is_lone {
             restarts.release_by = now + interval.max(min_wait);
         }
         restarts.quiet_at = now + pause;
-        restarts.release_at = now + if is_lone { min_wait } else { pause.max(min_wait) };
+        restarts.release_at = match (restarts.is_scattered, is_lone) {
+            (true, _) => restarts.boots_end_at,
+            (false, true) => now + min_wait,
+            (false, false) => now + pause.max(min_wait),
+        };
         restarts.held.push(operation);
         self.release_restarts(now);
     }

@@ -58,6 +58,7 @@ use crate::effect::Halt;
 use crate::quorum::QuorumView;
 
 pub(crate) use self::commands::blocklist::{add_secs, blocklist_addrs, unblocklist};
+pub(crate) use self::daemons::beacon::beacon_needs_epoch;
 pub(crate) use self::daemons::boot::inherits_flag;
 pub(crate) use self::daemons::dead::{all_pgs_mapped, is_presumed_alive};
 pub(crate) use self::daemons::failure::{can_mark_down, mark_failed, reporter_subtree};

@@ -273,7 +273,7 @@ impl State {
         }
         // Frequent commands need no rollback copy: they validate everything before they change anything.
         let before = (!call.command.is_frequent).then(|| self.next.clone());
-        let keeps_epoch = self.changes_osdmap() || self.settings.osdmap_keeps_empty_epochs;
+        let keeps_epoch = self.changes_osdmap();
         let result = restore::prepare_command(&mut self.round(cx), run, call);
         let prepared = rejection_to_reply(result, Prepared::unchanged)?;
         if let (Prepared::Unchanged(_), Some(before)) = (&prepared, before) {

@@ -8,7 +8,7 @@ use mon_types::features::Features;
 use mon_types::id::Version;
 use mon_types::message::osd::Superblock;
 use mon_types::message::{
-    MMgrBeacon, MMonSubscribe, MOSDAlive, MOSDBoot, MOSDMarkMeDown, Message, PaxosServiceMessage,
+    MMgrBeacon, MMonSubscribe, MOSDAlive, MOSDBeacon, MOSDBoot, MOSDMarkMeDown, Message, PaxosServiceMessage,
     SubscribeItem,
 };
 use mon_types::release::Release;
@@ -120,6 +120,46 @@ fn three_hundred_osds_return_from_a_power_cut_in_few_epochs() {
     }
 }
 
+/// Real OSDs on a busy host boot like this.
+#[test]
+fn boots_with_pauses_between_them_share_one_epoch_per_second() {
+    let mut world = running();
+    let before = epoch(&world);
+    for id in 0..12 {
+        start(&mut world, id, 2);
+        (0..6).for_each(|_| pass_ms(&mut world, 100));
+    }
+    (0..20).for_each(|_| pass_ms(&mut world, 100));
+    let up_from = |world: &World, id: i32| world.services.osdmap().osd(OsdId(id)).unwrap().info.up_from.0;
+    assert!((0..12).all(|id| up_from(&world, id) > before));
+    assert!(epoch(&world) - before <= 11, "{} epochs in 9 s", epoch(&world) - before);
+
+    pass_ms(&mut world, 1000);
+    let before = epoch(&world);
+    start(&mut world, 20, 2);
+    assert_eq!(up_from(&world, 20), before + 2, "the next lone boot does not wait");
+}
+
+#[test]
+fn beacons_that_change_the_map_share_epochs() {
+    let mut world = running();
+    let sessions: Vec<_> = (0..40).map(|id| start(&mut world, id, 2)).collect();
+    (0..40).for_each(|_| pass_ms(&mut world, 100));
+    let (before, stamp) = (epoch(&world), world.now.wall);
+    for session in sessions {
+        let paxos = PaxosServiceMessage::at(Version(epoch(&world).into()));
+        world.client_send(
+            session,
+            0,
+            MOSDBeacon { paxos, last_purged_snaps_scrub: stamp, ..Default::default() },
+        );
+        pass_ms(&mut world, 20);
+    }
+    pass_ms(&mut world, 1000);
+    assert!(epoch(&world) - before <= 5, "{} epochs", epoch(&world) - before);
+    assert_eq!(world.services.osdmap().osd(OsdId(39)).unwrap().xinfo.last_purged_snaps_scrub, stamp);
+}
+
 #[test]
 fn a_lone_osd_restarts_at_once_and_stops_that_follow_each_other_share_an_epoch() {
     let mut world = running();
@@ -182,6 +222,16 @@ fn a_command_that_changes_nothing_makes_no_epoch() {
     let (before, crush) = (epoch(&world), world.run(&json!({"prefix": "osd getcrushmap"})).output);
     let version = world.run_with_input(&json!({"prefix": "osd setcrushmap"}), &crush).message;
     assert_eq!((epoch(&world), version), (before + 1, world.services.osdmap().crush_version.to_string()));
+}
+
+#[test]
+fn a_command_that_changes_nothing_still_resets_a_full_ratio_of_zero() {
+    let mut world = two_sites();
+    run_all(&mut world, &[set_class(0)]);
+    for command in [json!({"prefix": "osd unpause"}), set_class(0)] {
+        run_all(&mut world, &[json!({"prefix": "osd set-nearfull-ratio", "ratio": 0.0}), command]);
+        assert!(world.services.osdmap().nearfull_ratio > 0.8);
+    }
 }
 
 /// Returns a large cluster with two managers, whose round has had one turn of eight slow commands, and their session.

@@ -12,7 +12,7 @@ use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
 use crate::service::osd::commands::{BadOsdId, is_wildcard, parse_osd};
-use crate::service::osd::epoch::pending::{changed, set_crush};
+use crate::service::osd::epoch::pending::{changed, may_skip_epoch, set_crush};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
@@ -85,7 +85,7 @@ fn set_class(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         }
     }
     let text = format!("{text}set osd(s) {} to class '{class}'", join_ids(&done));
-    if matches!(crush, Cow::Borrowed(_)) && !round.settings.osdmap_keeps_empty_epochs {
+    if matches!(crush, Cow::Borrowed(_)) && may_skip_epoch(round) {
         return Ok(Prepared::changed(CommandReply::done(text)));
     }
     let crush = crush.into_owned();

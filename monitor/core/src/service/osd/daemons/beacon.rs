@@ -84,6 +84,12 @@ pub(in crate::service::osd) fn handle_beacon(
     Prepared::Changed(Answer::Nothing)
 }
 
+/// Whether a beacon changes the map. The first one of an OSD that was down for a day does.
+pub(crate) fn beacon_needs_epoch(map: &OsdMap, requester: &Requester, message: &MOSDBeacon) -> bool {
+    let osd = sender_if_up(map, requester).and_then(|id| map.osd(id));
+    osd.is_some_and(|osd| message.last_purged_snaps_scrub > osd.xinfo.last_purged_snaps_scrub)
+}
+
 pub(in crate::service::osd) fn handle_alive(
     round: &mut Round<'_>,
     requester: &Requester,

@@ -1,5 +1,6 @@
 //! The pending OSD map, which the operations of a round read and modify.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -9,6 +10,7 @@ use mon_osdmap::{Incremental, OsdMap, Pending};
 
 use crate::effect::CommandReply;
 use crate::service::Round;
+use crate::service::osd::snaps;
 use crate::service::request::{Answer, Call, Prepared};
 
 impl<'a> Round<'a> {
@@ -44,6 +46,17 @@ pub(crate) fn request_epoch(round: &mut Round<'_>) {
     round.next.osd.needs_epoch = true;
 }
 
+/// Returns whether an epoch without a change is of no use. Every epoch resets full ratios of 0, and checks the upmaps that
+/// the one before it has set.
+pub(in crate::service::osd) fn may_skip_epoch(round: &Round<'_>) -> bool {
+    let base = &round.view.maps.osd;
+    !round.settings.osdmap_keeps_empty_epochs
+        && [base.map.full_ratio, base.map.backfillfull_ratio, base.map.nearfull_ratio]
+            .iter()
+            .all(|it| *it > 0.0)
+        && base.changed_upmaps.as_ref().is_none_or(BTreeSet::is_empty)
+}
+
 /// Cancels the epoch that a command has just requested as the first of its round, if it would change nothing.
 pub(crate) fn drop_empty_epoch(round: &mut Round<'_>, call: &Call) {
     // Callers rely on these epochs: the next `crush_version` is in the reply, or fencing waits for the newest map.
@@ -53,13 +66,14 @@ pub(crate) fn drop_empty_epoch(round: &mut Round<'_>, call: &Call) {
     let is_only_map =
         next.metadata.is_empty() && next.recreated.is_empty() && next.unused_snap_ids.is_empty();
     let Some(inc) = next.inc.as_deref().filter(|_| next.needs_epoch && is_only_map) else { return };
-    if !call.name().starts_with("osd ") || KEPT.contains(&call.name()) {
+    if !call.name().starts_with("osd ") || KEPT.contains(&call.name()) || !may_skip_epoch(round) {
         return;
     }
     if next.crush.as_ref().is_some_and(|crush| *crush != base.crush) {
         return;
     }
     let mut inc = inc.clone();
+    snaps::propagate_to_tiers(&mut Pending::new(base, &mut inc));
     inc.new_pools.retain(|id, pool| {
         base.pool(*id).is_none_or(|old| **old != Pool { last_change: old.last_change, ..pool.clone() })
     });
