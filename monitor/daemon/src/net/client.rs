@@ -35,7 +35,7 @@ use crate::engine::queue::{SessionSender, Stopping};
 /// Maximum number of replies taken from the engine at a time.
 const BATCH: usize = 256;
 /// While buffer space is scarce, a client that reads nothing for this long is closed.
-const BLOCKED_TIME_MAX: Duration = Duration::from_secs(2);
+const BLOCKED_TIME_MAX: Duration = Duration::from_secs(3);
 const DECODE_INLINE_BYTES_MAX: usize = 64 << 10;
 
 struct Client<'a, T> {
@@ -180,6 +180,10 @@ impl<T: Transport> Client<'_, T> {
             } else if blocked_since.get_or_insert_with(Instant::now).elapsed() >= BLOCKED_TIME_MAX
                 && share.is_needed_by_others()
             {
+                if socket.try_write() {
+                    blocked_since = None;
+                    continue;
+                }
                 self.log_close(
                     Reason::Budget,
                     &"it does not read, and client buffers are close to mon_client_bytes_max",

@@ -8,6 +8,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
+use rustix::net::SendFlags;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
@@ -92,12 +93,28 @@ impl Socket {
         .await
     }
 
-    fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match ready!(Pin::new(&mut *lock(&self.stream)).poll_write(cx, &self.output))? {
-            0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+    /// Writes without waiting for readiness, and returns whether the socket took anything. The kernel reports readiness
+    /// only once a third of its buffer is free, which takes seconds on a slow link.
+    pub(crate) fn try_write(&mut self) -> bool {
+        let flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
+        let written = rustix::net::send(&*lock(&self.stream), &self.output, flags).unwrap_or(0);
+        self.advance(written);
+        written > 0
+    }
+
+    fn advance(&mut self, written: usize) {
+        match written == self.output.len() {
             // An empty remainder would keep the allocation alive.
-            all if all == self.output.len() => self.output = Bytes::new(),
-            some => self.output.advance(some),
+            true => self.output = Bytes::new(),
+            false => self.output.advance(written),
+        }
+    }
+
+    fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let written = ready!(Pin::new(&mut *lock(&self.stream)).poll_write(cx, &self.output))?;
+        match written {
+            0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+            some => self.advance(some),
         }
         Poll::Ready(Ok(()))
     }
