@@ -7,6 +7,8 @@ mod sample;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use mon_osdmap::map::MapFlags;
+use mon_osdmap::pool::PoolFlags;
 use mon_osdmap::{OsdId, OsdMap};
 
 pub use self::sample::{InFlight, Sample};
@@ -62,7 +64,7 @@ pub fn is_quiet(poll: &Poll) -> bool {
     })
 }
 
-/// Evaluates polls that are about a second apart. It maps all PGs if there is a culprit.
+/// Evaluates polls that are about a second apart. It maps all PGs.
 #[must_use]
 pub fn diagnose(map: &OsdMap, polls: &[Poll]) -> Diagnosis {
     let Some(last) = polls.last() else { return Diagnosis::NotStalled };
@@ -74,7 +76,8 @@ pub fn diagnose(map: &OsdMap, polls: &[Poll]) -> Diagnosis {
     }
     let waiting: Vec<_> = answers(last).filter(|(_, ops)| ops.client_request_age >= STALLED_SECS).collect();
     let oldest = waiting.iter().map(|(_, ops)| ops.client_request_age).fold(0.0, f64::max);
-    let mut facts = Vec::from_iter(
+    let mut facts = blocked_by_map(map);
+    facts.extend(
         (!waiting.is_empty())
             .then(|| format!("requests have waited up to {oldest:.1} s at {} OSD(s)", waiting.len())),
     );
@@ -86,6 +89,26 @@ pub fn diagnose(map: &OsdMap, polls: &[Poll]) -> Diagnosis {
         Sample::Answered(_) | Sample::NoHandshake | Sample::NoAnswer => None,
     }));
     if facts.is_empty() { Diagnosis::NotStalled } else { Diagnosis::Unclear(facts.join("; ")) }
+}
+
+/// Returns why clients do not even send their requests.
+fn blocked_by_map(map: &OsdMap) -> Vec<String> {
+    let (placement, mut inactive) = (map.placement(), 0);
+    let mut facts = Vec::new();
+    if map.flags.contains(MapFlags::PAUSERD) || map.flags.contains(MapFlags::PAUSEWR) {
+        facts.push("I/O is paused until `ceph osd unpause`".to_owned());
+    }
+    for (id, pool) in map.pools.iter() {
+        let up = |acting: &[i32]| acting.iter().filter(|id| map.is_up(OsdId(**id))).count();
+        inactive +=
+            placement.place_pool(*id).iter().filter(|it| up(&it.acting) < pool.min_size.into()).count();
+    }
+    facts.extend(
+        (inactive > 0).then(|| format!("{inactive} PG(s) have fewer than min_size OSDs, and serve no I/O")),
+    );
+    let full = map.pools.iter().filter(|(_, pool)| pool.flags.contains(PoolFlags::FULL)).count();
+    facts.extend((full > 0).then(|| format!("{full} pool(s) are full, and take no writes")));
+    facts
 }
 
 /// Formats OSDs for a sentence.
@@ -140,14 +163,20 @@ impl Case<'_> {
         })
     }
 
-    /// A monitor may be firewalled from a healthy OSD. So an OSD that it cannot reach counts only if others wait for it.
+    /// A monitor may be firewalled from a healthy OSD. So an OSD that it cannot reach counts only if it alone explains the stall.
     fn unresponsive(&self) -> Option<Found> {
         let silent = self.always(|sample| matches!(sample, Sample::NoHandshake | Sample::NoAnswer));
         let is_alone = silent.is_subset(&self.osds_beside(*silent.first()?))
             && self.always(|sample| matches!(sample, Sample::Answered(_))).len() >= silent.len();
         let is_frozen = silent == self.always(|sample| *sample == Sample::NoHandshake);
+        let explains = |osds: &BTreeSet<OsdId>| self.stalled.iter().all(|it| it.is_explained_by(osds));
+        // A primary counts its replicas' replies, and does not say whose is missing.
+        let is_rival = |id: &OsdId| {
+            let host = self.osds_beside(*id);
+            host.is_disjoint(&silent) && (explains(&host) || explains(&[*id].into()))
+        };
         let is_awaited =
-            !self.stalled.is_empty() && self.stalled.iter().all(|it| it.is_explained_by(&silent));
+            self.stalled.first().is_some_and(|it| explains(&silent) && !it.osds.iter().any(is_rival));
         let own = match is_frozen {
             true => "its host accepts connections, but the process has completed no handshake",
             false => "it has answered no command",

@@ -44,7 +44,7 @@ impl Disk {
             FileSystem::Large => (10 << 10, "has_journal"),
         };
         fs::create_dir_all(mount)?;
-        let image = mount.with_extension("img");
+        let image = mount.with_added_extension("img");
         let file = File::create(&image)?;
         file.set_len(size_mb << 20)?;
         let freezes = run(Command::new("mkfs.ext4").args(["-q", "-F", "-m", "0", "-O", journal]).arg(&image))
@@ -199,7 +199,7 @@ impl Drop for Slow {
 }
 
 fn mount_image(mount: &Path) -> Result<()> {
-    run(Command::new("mount").args(["-o", "loop,noatime"]).arg(mount.with_extension("img")).arg(mount))
+    run(Command::new("mount").args(["-o", "loop,noatime"]).arg(mount.with_added_extension("img")).arg(mount))
 }
 
 fn run(command: &mut Command) -> Result<()> {

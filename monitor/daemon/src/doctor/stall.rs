@@ -58,7 +58,9 @@ pub(super) async fn examine(net: &NetHandle, map: OsdMap) -> StallReport {
         due = Instant::now() + POLL_INTERVAL;
         let Ok(poll) = timeout_at(deadline, poll(net, &map)).await else { break };
         if poll.is_empty() {
-            return unblamed(StallVerdict::NotStalled, "no OSD is up".into());
+            let has_pools = map.pools.iter().next().is_some();
+            let verdict = if has_pools { StallVerdict::Unclear } else { StallVerdict::NotStalled };
+            return unblamed(verdict, "no OSD is up".into());
         }
         polls.push(poll);
     }

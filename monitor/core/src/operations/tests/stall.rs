@@ -111,3 +111,29 @@ fn an_osd_cannot_be_spared_at_min_size() {
         assert!(matches!(found, Diagnosis::Culprit(it) if it.can_be_spared == expected));
     }
 }
+
+#[test]
+fn an_unreachable_osd_is_not_blamed_if_another_replica_explains_the_stall() {
+    let map = two_sites().services.osdmap().clone();
+    let acting = map.placement().place_pool(PoolId(1))[0].acting.clone();
+    let events = [format!("waiting for subops from {},{}", acting[1], acting[2]), "sub_op_commit_rec".into()];
+    let write = op("osd_op(client.4.0:2 1.0 1:a:::o:head)", 5.0, "waiting for sub ops", &events);
+    let mut one = poll(&map, &[], QUICK, false);
+    one.insert(OsdId(acting[0]), Sample::parse(json!({"ops": [write]}).to_string().as_bytes()));
+    one.insert(OsdId(acting[1]), Sample::NoAnswer);
+    assert!(matches!(diagnose(&map, &vec![one; 4]), Diagnosis::Unclear(_)));
+}
+
+#[test]
+fn a_stall_that_reaches_no_osd_is_reported() {
+    for (command, expected) in [
+        (json!({"prefix": "osd pause"}), "ceph osd unpause"),
+        (json!({"prefix": "osd down", "ids": ["0", "1", "2"]}), "fewer than min_size"),
+    ] {
+        let mut world = two_sites();
+        let quiet = poll(world.services.osdmap(), &[], QUICK, false);
+        run_all(&mut world, &[command]);
+        let found = diagnose(world.services.osdmap(), &[quiet]);
+        assert!(matches!(&found, Diagnosis::Unclear(facts) if facts.contains(expected)), "{found:?}");
+    }
+}

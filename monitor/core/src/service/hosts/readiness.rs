@@ -145,6 +145,11 @@ fn status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (hosts, mut warnings) =
         (examine(&read.view, read.live), super::health::conflicting_settings(&read.view));
     warnings.extend(record::unprobed_daemons(&read.view));
+    let up = read.view.maps.osd.map.existing().filter(|(_, osd)| osd.is_up());
+    let old = up.filter(|(_, osd)| osd.addrs.client.msgr2_socket().is_none()).count();
+    warnings.extend((old > 0 && !timeout.is_zero()).then(|| {
+        format!("{old} OSD(s) have no msgr2 address, and cannot confirm the failure of a rack or site")
+    }));
     let text = || {
         let label = |host: &HostStatus| match &host.name {
             Some(name) => format!("{} ({name})", host.ip),
