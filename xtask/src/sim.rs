@@ -24,9 +24,7 @@ pub(crate) struct Mode {
 
 pub(crate) const MODES: [Mode; 4] = [
     Mode { name: "consensus", events: EVENTS, sample: 8, system: 200, soak: 5000 },
-    // A `DiskLost` needs a full quorum, which these short runs seldom have.
     Mode { name: "monitor", events: "2500", sample: 8, system: 250, soak: 3000 },
-    // Over frames, a `MutedLeader` seldom finds an idle quorum.
     Mode { name: "wire", events: "3000", sample: 12, system: 800, soak: 8000 },
     Mode { name: "daemons", events: "8000", sample: 4, system: 200, soak: 1500 },
 ];

@@ -12,6 +12,7 @@ mod disk;
 mod drill;
 mod driver;
 mod failover;
+mod fault_schedule;
 mod faults;
 mod hosts;
 mod learner_checks;

@@ -30,6 +30,8 @@ pub(super) enum Repair {
     Unclog(Link),
     /// Waits for a leader with a value in flight.
     Ambush(Ambush),
+    /// Waits until the given time for the state that a fault needs.
+    Retry(Box<Fault>, Duration),
     /// Continues a refusal.
     Refusal(Refusal),
     /// Continues a succession.
@@ -48,34 +50,8 @@ pub(super) enum Repair {
 }
 
 impl<P: Process> World<P> {
-    /// Schedules the next fault.
-    pub(super) fn draw_fault(&mut self, number: u64) {
-        if number < self.plan.faults_max
-            && let Some(fault) = self.plan.fault_mix.draw(self.plan.seed, number)
-        {
-            self.schedule(self.now + fault.gap, SimEvent::Fault(Box::new(fault)));
-        }
-    }
-
-    pub(super) fn handle_fault(&mut self, fault: Fault) {
-        if self.faults_ended {
-            return;
-        }
-        self.draw_fault(fault.number + 1);
-        self.faults_drawn = fault.number + 1;
-        if self.plan.skipped.contains(&fault.number) {
-            return;
-        }
-        let (class, number, length) = (fault.class, fault.number, fault.length);
-        if self.inject(fault) {
-            *self.faults.entry(class).or_default() += 1;
-            self.trace.mix(number);
-            self.trace.line(self.now, || format!("FAULT {number} {class:?} for {length:?}"));
-        }
-    }
-
     /// Injects a fault. Returns whether it had an effect.
-    fn inject(&mut self, fault: Fault) -> bool {
+    pub(super) fn inject(&mut self, fault: Fault) -> bool {
         let Fault { class, length, mut rng, .. } = fault;
         let count = self.nodes.len();
         let node = rng.random_range(0..count);
@@ -273,6 +249,7 @@ impl<P: Process> World<P> {
             Repair::Enter(node) => {
                 self.send_request(node, Request::Consensus(ConsensusCommand::QuorumEnter));
             }
+            Repair::Retry(fault, until) => self.try_fault(*fault, until),
             Repair::MakeRoom(node) => self.free_disk(node),
             Repair::Replace { old, new, tries } => self.try_replace(old, new, tries),
         }
