@@ -223,15 +223,15 @@ fn start_slow_sync(cluster: &mut Cluster, victim: usize) -> Result<Fault> {
     })?;
     ask_others(cluster, victim, &json!({"prefix": "config set", "var": SYNC_PAYLOAD_KEYS, "val": ["1"]}))?;
     let stopped = inject(Class::Wipe, cluster, vec![victim])?.repair(cluster)?;
-    stopped.into_iter().try_for_each(|index| cluster.start(index))?;
-    cluster.wait_for("the sync to start", |cluster| ensure_syncing(cluster, victim))?;
-    let disk = inject(Class::DiskSlow, cluster, vec![victim])?;
+    // A ceph-mon leader needs 15 s for this, which is most of the sync's time.
     cluster.wait_for("a quorum of the others", |cluster| {
         let quorum = &status(cluster, (victim + 1) % cluster.monitors.len())?["quorum"];
         ensure!(items(quorum).count() == cluster.monitors.len() - 1, "the quorum is {quorum}");
         Ok(())
     })?;
-    Ok(disk)
+    stopped.into_iter().try_for_each(|index| cluster.start(index))?;
+    cluster.wait_for("the sync to start", |cluster| ensure_syncing(cluster, victim))?;
+    inject(Class::DiskSlow, cluster, vec![victim])
 }
 
 fn ask_others(cluster: &Cluster, except: usize, command: &Value) -> Result<()> {
