@@ -138,7 +138,7 @@ pub(super) async fn measure(
             json!({"who": "mon", "name": "mon_host_failure_timeout", "value": timeout.as_secs().to_string()});
         command(&admin, "config set", option, Bytes::new()).await?;
         // Real OSDs are sent this `mon_client_ping_interval`.
-        of_osds.keepalive.0 = timeout / 4;
+        of_osds.keepalive.0 = timeout / if timeout >= Duration::from_secs(3) { 2 } else { 4 };
         for (socket, (id, _)) in sockets.iter_mut().zip(map.existing()) {
             *socket = host::listen(id, &mut hosts).await.map_err(BenchError::Listen)?;
         }

@@ -1,5 +1,6 @@
 //! A fake OSD: only its monitor session, with the messages of ceph-osd in their order.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use mon_client::{Client, Target};
-use mon_osdmap::{OsdId, OsdMap};
+use mon_osdmap::{OsdId, OsdMap, PgId};
 use mon_types::addr::{AddrVec, EntityAddr};
 use mon_types::entity::{EntityName, EntityType};
 use mon_types::features::Features;
@@ -46,6 +47,10 @@ struct Process {
     /// The first epoch of its last subscription, and its last request for `up_thru`.
     subscribed_from: MapEpoch,
     up_thru: MapEpoch,
+    /// Its last request for the `pg_temp` of each PG.
+    pg_temp: BTreeMap<PgId, Vec<OsdId>>,
+    /// The PGs that it has reported as created in this session. The monitor repeats its order with every epoch.
+    created: BTreeSet<PgId>,
 }
 
 /// Ten times as frequent as a real OSD's, so that a short benchmark includes some beacons. An OSD that is not up yet
@@ -81,6 +86,8 @@ impl FakeOsd {
             epoch,
             subscribed_from: MapEpoch(0),
             up_thru: MapEpoch(0),
+            pg_temp: BTreeMap::new(),
+            created: BTreeSet::new(),
         };
         Ok(Self { id, client, is_active, task: tokio::spawn(process.run()) })
     }
@@ -146,9 +153,14 @@ impl Process {
         self.client.send(MMonGetVersion { handle: 1, what: "osdmap".into() });
         let mut beacons =
             interval_at(Instant::now() + BEACON_INTERVAL.mul_f64(rand::random()), BEACON_INTERVAL);
-        let (fleet, id) = (self.fleet.clone(), self.id);
+        let (fleet, id, mut session) = (self.fleet.clone(), self.id, self.client.clone());
+        // The first connection is no reconnect.
+        session.monitor_changed().await;
         loop {
             tokio::select! {
+                monitor = session.monitor_changed() => if monitor.is_some() {
+                    self.resend();
+                },
                 message = messages.recv() => match message {
                     Some(message) => self.handle(message),
                     None => return Ok(()),
@@ -181,11 +193,24 @@ impl Process {
                 self.peer();
             }
             Message::OsdPgCreate2(order) => {
-                for shard in order.pgs.keys() {
+                for shard in order.pgs.keys().filter(|shard| self.created.insert(shard.pg)) {
                     self.client.send(MOSDPGCreated { paxos: paxos_header(order.epoch), pg: shard.pg });
                 }
             }
             _ => {}
+        }
+    }
+
+    /// Repeats the requests that its last session may have lost (`OSD::ms_handle_connect`).
+    fn resend(&mut self) {
+        (self.subscribed_from, self.up_thru) = (MapEpoch(0), MapEpoch(0));
+        self.created.clear();
+        if self.is_active.load(Ordering::Relaxed) {
+            self.send_pg_temp(self.pg_temp.clone());
+            self.peer();
+        } else {
+            self.has_sent_boot = false;
+            self.client.send(MMonGetVersion { handle: 1, what: "osdmap".into() });
         }
     }
 
@@ -219,14 +244,18 @@ impl Process {
         }
         let requests = self.fleet.take_requests(self.id);
         self.epoch = self.epoch.max(map.epoch).max(requests.up_thru);
-        let paxos = || paxos_header(self.epoch);
-        if !requests.pg_temp.is_empty() {
-            let pg_temp = requests.pg_temp;
-            self.client.send(MOSDPGTemp { paxos: paxos(), map_epoch: self.epoch, pg_temp, forced: false });
-        }
+        self.pg_temp.extend(requests.pg_temp.clone());
+        self.send_pg_temp(requests.pg_temp);
         if requests.up_thru > self.up_thru.max(osd.info.up_thru) {
-            self.client.send(MOSDAlive { paxos: paxos(), want: requests.up_thru });
+            self.client.send(MOSDAlive { paxos: paxos_header(self.epoch), want: requests.up_thru });
             self.up_thru = requests.up_thru;
+        }
+    }
+
+    fn send_pg_temp(&self, pg_temp: BTreeMap<PgId, Vec<OsdId>>) {
+        if !pg_temp.is_empty() {
+            let paxos = paxos_header(self.epoch);
+            self.client.send(MOSDPGTemp { paxos, map_epoch: self.epoch, pg_temp, forced: false });
         }
     }
 
