@@ -51,7 +51,9 @@ pub enum LinkError {
         error: Box<ConnectionError>,
     },
     /// The monitor rejected the client's authentication.
-    #[error("{monitor} refuses {method:?} with error {code} (it allows {allowed:?}); check name and key")]
+    #[error(
+        "{monitor} refuses {method:?} with error {code} (it allows {allowed:?}); check name and key, and auth_client_required"
+    )]
     Refused {
         /// The monitor's address.
         monitor: SocketAddr,

@@ -100,8 +100,7 @@ impl Link {
         let remote = EntityAddr::msgr2(monitor);
         let kind = if daemon.is_some() { target.entity.kind } else { EntityType::Client };
         let mut connection = Connection::new(Side::Connector, kind, remote, Arc::clone(&limits), clock.now());
-        let (seen, uses_key) = (EntityAddr::default(), !target.key.is_empty());
-        let mut handshake = Handshake { target, monitor, earlier, seen, uses_key, cephx: None };
+        let mut handshake = Handshake { target, monitor, earlier, seen: EntityAddr::default(), cephx: None };
         let mut received = BytesMut::with_capacity(READ_BYTES);
         let auth = loop {
             if let Some(event) = connection.poll_event().map_err(protocol_error)? {
@@ -272,7 +271,6 @@ struct Handshake<'a> {
     monitor: SocketAddr,
     earlier: Option<&'a ClientSession>,
     seen: EntityAddr,
-    uses_key: bool,
     cephx: Option<(ClientHandshake, Option<ClientSession>)>,
 }
 
@@ -284,11 +282,6 @@ impl Handshake<'_> {
         match event {
             Event::Hello(hello) => {
                 self.seen = hello.seen;
-                self.request(connection).map_err(protocol)?;
-            }
-            // The monitor does not use cephx. Ceph's clients fall back too, by default.
-            Event::AuthBadMethod(refusal) if self.uses_key && refusal.methods == [AuthMethod::NONE] => {
-                (self.uses_key, self.earlier, self.cephx) = (false, None, None);
                 self.request(connection).map_err(protocol)?;
             }
             Event::AuthBadMethod(_) if self.earlier.is_some() => {
@@ -308,7 +301,7 @@ impl Handshake<'_> {
                 let answer = handshake.respond_to_challenge(&payload, &mut rand::rng()).map_err(cephx)?;
                 connection.auth_request_more(&answer).map_err(protocol)?;
             }
-            Event::AuthDone(_) if !self.uses_key => {
+            Event::AuthDone(_) if self.target.key.is_empty() => {
                 connection.auth_complete(&Secret::default(), &Secret::default()).map_err(protocol)?;
             }
             Event::AuthDone(done) => {
@@ -335,7 +328,7 @@ impl Handshake<'_> {
             None => ClientHandshake::new(entity, key),
         };
         let payload = handshake.request();
-        if !self.uses_key {
+        if self.target.key.is_empty() {
             return connection.auth_request(AuthMethod::NONE, &self.target.modes, payload);
         }
         self.cephx = Some((handshake, None));

@@ -142,8 +142,10 @@ fn find_key(
     keyring: Option<&Path>,
 ) -> Result<CryptoKey, TargetError> {
     let set = |name| conf.value(name, entity).filter(|value| !value.is_empty());
-    if set("auth_supported").or_else(|| set("auth_client_required")).is_some_and(|methods| methods == "none")
-    {
+    // Without the client's option, Ceph's clients take the method that the monitors require.
+    let methods =
+        ["auth_supported", "auth_client_required", "auth_service_required"].into_iter().find_map(set);
+    if methods.is_some_and(|methods| methods == "none") {
         return Ok(CryptoKey::default());
     }
     let inline = set("key").map(|key| Ok(key.into())).or_else(|| Some(read(set("keyfile")?.as_ref())));
@@ -207,6 +209,8 @@ mod tests {
             assert!(!key(line).unwrap().is_empty(), "{line}");
         }
         assert!(key("auth client required = none").unwrap().is_empty());
+        assert!(key("auth service required = none").unwrap().is_empty());
+        assert!(!key("auth service required = none\nauth client required = cephx").unwrap().is_empty());
         assert!(!key("key = hunter2").unwrap_err().to_string().contains("hunter2"));
     }
 

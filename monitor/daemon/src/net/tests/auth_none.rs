@@ -25,13 +25,17 @@ async fn auth_none_monitors_connect_to_each_other_but_not_to_cephx_ones() {
     assert!(logged[0].1.contains("auth_cluster_required"), "{logged:?}");
 }
 
+/// Anyone could pose as such a monitor, and would be sent the secrets in the client's commands.
 #[tokio::test]
-async fn the_client_library_falls_back_to_the_method_none() {
+async fn a_client_with_a_key_does_not_fall_back_to_the_method_none() {
     let mut mon = auth_none_mon("mon.a").await;
     let address = mon.addrs.msgr2_socket().unwrap();
     let target = mon_client::Target::new(vec![address], "client.admin".parse().unwrap(), key(1));
     tokio::select! {
-        failed = mon_client::Client::open(target) => panic!("{:?}", failed.err()),
-        event = mon.next() => assert!(matches!(event, Event::ClientOpened { .. }), "{event:?}"),
+        opened = mon_client::Client::open(target) => {
+            let error = opened.err().unwrap().to_string();
+            assert!(error.contains("auth_client_required"), "{error}");
+        }
+        event = mon.next() => panic!("{event:?}"),
     }
 }
