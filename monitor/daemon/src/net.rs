@@ -28,6 +28,7 @@ mod msgr1;
 mod ops_in_flight;
 mod osd;
 mod peer;
+mod peer_tasks;
 mod probe;
 mod registry;
 mod socket;
@@ -43,6 +44,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use arc_swap::ArcSwap;
+use futures::future::BoxFuture;
 use mon_cephx::server::AuthView;
 use mon_core::event::SessionId;
 use mon_core::host_probe::{DaemonWatch, HostWatch, LeaseProbe};
@@ -65,6 +67,7 @@ use crate::engine::requests::Requests;
 use budget::Budget;
 pub(crate) use config::NetConfig;
 pub(crate) use diagnose::{Answer, Contact};
+use peer_tasks::PeerTasks;
 pub(crate) use registry::Counts;
 use registry::Registry;
 use throttled_log::ThrottledLog;
@@ -93,6 +96,7 @@ pub(crate) struct Shared {
     status: ArcSwap<Status>,
     is_loop_blocked: AtomicBool,
     registry: Registry,
+    peer_tasks: tokio::sync::mpsc::UnboundedSender<BoxFuture<'static, ()>>,
     /// The maximum of client sessions: `mon_sessions_max`, or what the open file limit allows.
     sessions_max: usize,
     /// Whether `MON_SESSIONS_FULL` is raised.
@@ -133,7 +137,7 @@ pub(crate) async fn start(
     events: EventSender,
     requests: Requests,
     clock: Clock,
-) -> io::Result<NetHandle> {
+) -> io::Result<(NetHandle, PeerTasks)> {
     let first = match config.bind.first() {
         Some(address) => Some(listener::bind_within(*address, config.bind_timeout).await?),
         None => None,
@@ -144,6 +148,7 @@ pub(crate) async fn start(
     let sockets_max = sessions_within(files) + reserved_share(RESERVED_FILES / 4);
     let bytes_max = config.client_bytes_max;
     let budget = Arc::new(Budget::new(bytes_max, sessions_max));
+    let (peer_tasks, started) = tokio::sync::mpsc::unbounded_channel();
     let shared = Arc::new(Shared {
         identity: ArcSwap::from_pointee(identity(&config, None)),
         modes: ArcSwap::from_pointee(ModeSettings {
@@ -151,6 +156,7 @@ pub(crate) async fn start(
             service: config.client_modes.clone(),
         }),
         registry: Registry::new(config.client_limits.unauthenticated_max, sockets_max),
+        peer_tasks,
         is_full: Mutex::default(),
         sessions_max,
         // Above half of the budget, sessions that do not read are closed, which ends these waits.
@@ -199,7 +205,7 @@ pub(crate) async fn start(
     }
     let logging = shared.clone();
     tasks.push(tokio::spawn(async move { logging.throttled_log.run().await }));
-    Ok(NetHandle { shared, tasks: Arc::new(Mutex::new(tasks)), mgr: Arc::default() })
+    Ok((NetHandle { shared, tasks: Arc::new(Mutex::new(tasks)), mgr: Arc::default() }, PeerTasks(started)))
 }
 
 /// Returns how many client sessions fit into an open file limit. Each takes a descriptor, and the store cannot

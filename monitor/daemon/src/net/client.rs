@@ -36,6 +36,9 @@ use crate::engine::queue::{SessionSender, Stopping};
 const BATCH: usize = 256;
 /// While buffer space is scarce, a client that reads nothing for this long is closed.
 const BLOCKED_TIME_MAX: Duration = Duration::from_secs(3);
+/// The same for a daemon. It reads slowly while all start at once, and would only fetch its maps again. A daemon
+/// leaves a silent monitor after this time too (`mon_client_ping_timeout`).
+const DAEMON_BLOCKED_TIME_MAX: Duration = Duration::from_secs(30);
 const DECODE_INLINE_BYTES_MAX: usize = 64 << 10;
 
 struct Client<'a, T> {
@@ -49,6 +52,7 @@ struct Client<'a, T> {
     events: SessionSender<'a>,
     window: Window,
     timeout_ms: Arc<AtomicU64>,
+    blocked_time_max: Duration,
 }
 
 /// Serves an authenticated msgr2 client until its session ends.
@@ -129,6 +133,7 @@ pub(super) async fn run(
         events: shared.events.for_session(is_daemon),
         window: Window::default(),
         timeout_ms,
+        blocked_time_max: if is_daemon { DAEMON_BLOCKED_TIME_MAX } else { BLOCKED_TIME_MAX },
     };
     if let Err(Stopping) = client.run(&mut socket, Replies::new(replies, throttle)).await
         && let Some(bytes) = client.session.poll_transmit(shared.clock.mono())
@@ -177,7 +182,7 @@ impl<T: Transport> Client<'_, T> {
             }
             if socket.is_written() {
                 replies.written();
-            } else if blocked_since.get_or_insert_with(Instant::now).elapsed() >= BLOCKED_TIME_MAX
+            } else if blocked_since.get_or_insert_with(Instant::now).elapsed() >= self.blocked_time_max
                 && share.is_needed_by_others()
             {
                 if socket.try_write() {

@@ -160,7 +160,7 @@ fn spawn(shared: &Arc<Shared>, key: SessionKey, addrs: &AddrVec) -> PeerEntry {
         pinged: None,
         clock_offset: None,
     };
-    tokio::spawn(peer.run_to_end(receiver, generation));
+    let _stopping = shared.peer_tasks.send(Box::pin(peer.run_to_end(receiver, generation)));
     PeerEntry { generation, commands }
 }
 

@@ -94,12 +94,22 @@ async fn mon_at(address: SocketAddr) -> Mon {
 }
 
 async fn start_mon(config: NetConfig, view: AuthView) -> Mon {
+    let (mon, mut peers) = start_without_peers(config, view).await;
+    tokio::spawn(async move {
+        while let Some(session) = peers.0.recv().await {
+            tokio::spawn(session);
+        }
+    });
+    mon
+}
+
+async fn start_without_peers(config: NetConfig, view: AuthView) -> (Mon, PeerTasks) {
     let addrs = config.addrs.clone();
     let (sender, events) = channel(64, 64);
     let requests = Requests::new(sender.clone());
     let auth = Arc::new(ArcSwap::from_pointee(view));
-    let net = start(config, auth, sender, requests.clone(), Clock::new()).await.unwrap();
-    Mon { net, addrs, events, requests }
+    let (net, peers) = start(config, auth, sender, requests.clone(), Clock::new()).await.unwrap();
+    (Mon { net, addrs, events, requests }, peers)
 }
 
 async fn mon() -> Mon {

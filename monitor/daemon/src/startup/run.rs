@@ -202,7 +202,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     }
     let monitor =
         Monitor::new(identity, core, rand::random(), storage.view()).map_err(|halt| halt_failure(&halt))?;
-    let net = net::start(config, auth.clone(), events.clone(), requests.clone(), clock)
+    let (net, peer_tasks) = net::start(config, auth.clone(), events.clone(), requests.clone(), clock)
         .await
         .map_err(|error| Failed::new(Exit::of_bind(&error), error))?;
 
@@ -264,14 +264,17 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
         fairness: Default::default(),
         polling: Polling::new(if cpus() > 1 { settings.process.poll_time } else { Duration::ZERO }),
     };
-    let halt = engine.run(inbox).await;
-    if matches!(halt_failure(&halt).exit, Exit::StoreDamaged | Exit::Invariant | Exit::Failure) {
-        crash::report(&halt.to_string());
-    }
-    net.stop_listening().await;
-    tokio::time::sleep(FLUSH_TIME).await;
-    net.stop().await;
-    Ok(halt)
+    let run_and_stop = async {
+        let halt = engine.run(inbox).await;
+        if matches!(halt_failure(&halt).exit, Exit::StoreDamaged | Exit::Invariant | Exit::Failure) {
+            crash::report(&halt.to_string());
+        }
+        net.stop_listening().await;
+        tokio::time::sleep(FLUSH_TIME).await;
+        net.stop().await;
+        halt
+    };
+    Ok(peer_tasks.run_beside(run_and_stop).await)
 }
 
 pub(crate) fn identity(settings: &Settings, fsid: Fsid, addrs: &AddrVec) -> Identity {

@@ -1,4 +1,4 @@
-//! A client that requests more than it reads.
+//! Clients that request more than they read, or that keep the runtime busy.
 
 use super::*;
 
@@ -24,4 +24,27 @@ async fn replies_count_against_the_limit_while_requests_are_still_queued() {
         served += 1;
     }
     assert!((16..200).contains(&served), "{served}");
+}
+
+#[tokio::test]
+async fn a_message_between_monitors_overtakes_the_tasks_of_clients() {
+    const CLIENTS: u64 = 50_000;
+    let start = async |address| {
+        let features = Features::all(Release::Tentacle);
+        start_without_peers(NetConfig::new(AddrVec::msgr2(address), vec![address], features), view()).await
+    };
+    let ((mut a, of_a), (mut b, of_b)) = (start(free_address()).await, start(free_address()).await);
+    let exchange = async {
+        a.net.set_peers(Some(Rank(0)), std::slice::from_ref(&b.addrs));
+        tokio::join!(a.peer_connected(), b.peer_connected());
+        let served = Arc::new(AtomicU64::new(0));
+        for served in (0..CLIENTS).map(|_| served.clone()) {
+            tokio::spawn(async move { served.fetch_add(1, Ordering::Relaxed) });
+        }
+        a.net.send(&b.addrs, ping("heartbeat"), Duration::ZERO);
+        assert_eq!(b.peer_message().await.1, "heartbeat");
+        served.load(Ordering::Relaxed)
+    };
+    let served = of_a.run_beside(of_b.run_beside(exchange)).await;
+    assert!(served < CLIENTS, "it waited for {served} tasks");
 }
