@@ -15,7 +15,7 @@ use super::pacing::is_paced;
 use super::reply_cache::ReplyCache;
 use super::restarts::is_restart;
 use super::write_queue::is_beacon;
-use crate::budget::{ITEM_WORK, TURN_WORK, Task};
+use crate::budget::{ITEM_WORK, MeteredStore, TURN_WORK, Task};
 use crate::cx::Cx;
 use crate::effect::{CommandReply, Halt};
 use crate::quorum::ConsensusCommand;
@@ -93,7 +93,11 @@ impl Operations {
         let work = self.write_work(&operation, round.work.max(cx.out.budget.spent(Task::Prepare)));
         cx.out.budget.charge(Task::Prepare, work);
         let id = self.command_id(&operation);
-        if let Some(mut reply) = round.cache.find(cx.store, &mut self.highest_tids, &id)? {
+        // The first command of each sender searches the store, and thousands of OSDs may start at once.
+        let store = MeteredStore::new(cx.store);
+        let cached = round.cache.find(&store, &mut self.highest_tids, &id)?;
+        cx.out.budget.charge(Task::Prepare, store.work());
+        if let Some(mut reply) = cached {
             if let Some(call) = &operation.call {
                 reply = auth::restore_keys(&self.state.round(cx), call, reply);
             }

@@ -358,7 +358,8 @@ pub(crate) fn repeats_start(map: &OsdMap, call: &Call) -> bool {
 /// them in one round would delay the heartbeats of a large cluster.
 pub(crate) fn command_work(map: &OsdMap, call: &Call) -> usize {
     if repeats_start(map, call) {
-        return map.osds.len();
+        // It searches the names of all CRUSH items several times.
+        return 4 * map.osds.len();
     }
     // A CRUSH command also copies the CRUSH map.
     const WORK_PER_OSD: [(&str, usize); 4] =

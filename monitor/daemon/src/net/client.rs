@@ -96,6 +96,7 @@ pub(super) async fn run(
     con_type: Option<EntityType>,
     remote: SocketAddr,
 ) {
+    socket.limit_unsent_bytes();
     let replies_max = shared.config.client_limits.queue_messages_max.clamp(1, Semaphore::MAX_PERMITS);
     let (sender, replies) = mpsc::channel(replies_max);
     let max = shared.sessions_max;

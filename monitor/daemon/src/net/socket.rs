@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use rustix::net::SendFlags;
+use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
@@ -45,6 +46,12 @@ impl Socket {
     pub(crate) fn new(stream: TcpStream) -> io::Result<Self> {
         stream.set_nodelay(true)?;
         Ok(Self { stream: Arc::new(stream.into()), output: Bytes::new() })
+    }
+
+    /// Keeps the kernel from buffering megabytes for each of thousands of clients, outside of `mon_client_bytes_max`.
+    /// Short of TCP memory, it drops the packets of the quorum too.
+    pub(crate) fn limit_unsent_bytes(&self) {
+        let _unsupported = SockRef::from(&*lock(&self.stream)).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
     }
 
     pub(crate) fn shutdown(&self) -> Shutdown {
@@ -164,3 +171,24 @@ impl Socket {
 
 /// Timeout for flushing the output of a closed session.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+/// The bytes that the kernel buffers for a client, besides those that it has sent.
+const UNSENT_BYTES_MAX: u32 = 64 << 10;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_kernel_takes_little_for_a_client_that_does_not_read() {
+        const MAP_BYTES: usize = 8 << 20;
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        SockRef::from(&listener).set_recv_buffer_size(64 << 10).unwrap();
+        let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let mut socket = Socket::new(stream).unwrap();
+        socket.limit_unsent_bytes();
+        socket.write(vec![0; MAP_BYTES].into());
+        while socket.try_write() {}
+        let taken = MAP_BYTES - socket.unwritten_bytes();
+        assert!((1..512 << 10).contains(&taken), "{taken}");
+    }
+}
