@@ -101,8 +101,9 @@ const CHANGES_PER_SECOND: u32 = 100;
 const PHASE_TIMEOUT: Duration = Duration::from_secs(600);
 /// Interval of the checks for the end of a phase.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// The pause before a phase in which OSDs change their state, so that it starts on a quiet cluster.
-const REST: Duration = Duration::from_secs(2);
+/// The pause before a phase in which OSDs change their state, so that it starts on a quiet cluster. A monitor treats boots
+/// that are up to 3 s apart as one restart.
+const REST: Duration = Duration::from_secs(4);
 /// The time in which idle clients may still fetch maps after a failure.
 const AFTERMATH: Duration = Duration::from_secs(2);
 /// The bystander's pause between writes.
