@@ -210,7 +210,8 @@ mod tests {
         }
         assert!(key("auth client required = none").unwrap().is_empty());
         assert!(key("auth service required = none").unwrap().is_empty());
-        assert!(!key("auth service required = none\nauth client required = cephx").unwrap().is_empty());
+        let insisting = format!("auth service required = none\nauth client required = cephx\nkey = {KEY}");
+        assert!(!key(&insisting).unwrap().is_empty());
         assert!(!key("key = hunter2").unwrap_err().to_string().contains("hunter2"));
     }
 
