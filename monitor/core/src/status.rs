@@ -196,6 +196,6 @@ pub struct DiskUse {
     pub bytes_total: u64,
     /// Bytes available to this process.
     pub bytes_available: u64,
-    /// Bytes used by the store.
+    /// Bytes used by the store; 0 if its files were deleted.
     pub bytes_store: u64,
 }

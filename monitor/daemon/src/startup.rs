@@ -3,6 +3,7 @@
 pub mod check;
 pub mod crash;
 pub mod detach;
+mod disk_usage;
 pub mod host;
 pub mod keyring_file;
 pub(crate) mod own_address;

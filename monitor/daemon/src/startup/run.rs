@@ -11,7 +11,6 @@
 //! ```
 
 use std::num::NonZero;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,11 +20,10 @@ use mon_cephx::view::AuthView;
 use mon_core::config::{Config as CoreConfig, Identity, Settings as ServiceSettings};
 use mon_core::driver::DurabilityQueue;
 use mon_core::effect::Halt;
-use mon_core::event::{DiskUse, Event};
+use mon_core::event::Event;
 use mon_core::monitor::{self, Monitor};
 use mon_core::status::Status;
 use mon_options::opt;
-use mon_store::DiskSpace;
 use mon_store::KvStore;
 use mon_types::addr::AddrVec;
 use mon_types::auth::EntityAuth;
@@ -77,8 +75,6 @@ const PEER_EVENTS_MAX: u32 = 4096;
 const CLIENT_EVENTS_MAX: u32 = 4096;
 /// Maximum number of worker threads by default.
 const THREADS_MAX: usize = 8;
-/// Interval of disk usage measurements.
-const DISK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long replies may still be sent after the core has halted.
 const FLUSH_TIME: Duration = Duration::from_millis(100);
 /// Timeout for tasks to finish at shutdown.
@@ -217,7 +213,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     let published = Published { status: status_reader, kv: kv.clone(), log: log.clone() };
     let handle = CoreHandle::new(requests.clone(), published);
     watch_signals(&events, logs.clone())?;
-    tokio::spawn(measure_disk(settings.data.clone(), events.clone()));
+    tokio::spawn(super::disk_usage::report(settings.data.clone(), events.clone()));
     tokio::spawn(damage::watch(Arc::downgrade(&prepared.store), handle.clone()));
     let backups = Backups::start(settings, &prepared.store, &prepared.mon_key, &handle);
     let state = AppState {
@@ -375,31 +371,6 @@ fn watch_signals(events: &EventSender, logs: Logs) -> Result<(), Failed> {
         }
     });
     Ok(())
-}
-
-async fn measure_disk(data: PathBuf, events: EventSender) {
-    let mut interval = tokio::time::interval(DISK_INTERVAL);
-    loop {
-        interval.tick().await;
-        let folder = data.clone();
-        // These calls block on a hung disk.
-        match tokio::task::spawn_blocking(move || disk_use(&folder)).await {
-            Ok(Ok(disk)) if events.internal(Event::Disk(disk)).is_ok() => {}
-            Ok(Err(error)) => warn!("cannot measure the disk usage of {}: {error}", data.display()),
-            Ok(Ok(_)) | Err(_) => return,
-        }
-    }
-}
-
-fn disk_use(data: &Path) -> std::io::Result<DiskUse> {
-    let DiskSpace { bytes_total, bytes_available } = DiskSpace::measure(data)?;
-    Ok(DiskUse { bytes_total, bytes_available, bytes_store: store_bytes(&data.join("store.db")) })
-}
-
-/// Returns the total size of the files. Files that disappear during the scan count as zero.
-fn store_bytes(folder: &Path) -> u64 {
-    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
-    entries.filter_map(|entry| entry.metadata().ok()).map(|metadata| metadata.len()).sum()
 }
 
 fn halt_failure(halt: &Halt) -> Failed {

@@ -37,6 +37,15 @@ pub(super) fn logged(world: &mut World, part: &str) -> Vec<String> {
 }
 
 #[test]
+fn a_deleted_store_is_an_error() {
+    let mut world = World::new();
+    assert!(check(&mut world, "MON_STORE_DELETED").is_empty());
+    let disk = DiskUse { bytes_total: 100, bytes_available: 80, bytes_store: 0 };
+    world.with(|services, cx| services.set_disk_usage(cx, disk));
+    assert_eq!(check(&mut world, "MON_STORE_DELETED")[0], "mon a is running on a deleted store");
+}
+
+#[test]
 fn options_raise_and_silence_the_checks_of_a_monitor() {
     let mut world = World::new();
     let disk = DiskUse { bytes_total: 100 << 30, bytes_available: 80 << 30, bytes_store: 16 << 30 };

@@ -53,6 +53,11 @@ fn local_checks(here: &LocalContext<'_>) -> HealthCheckMap {
             check.detail.push(format!("mon.{name} has {percent}% avail"));
         }
     }
+    if disk.bytes_total > 0 && disk.bytes_store == 0 {
+        let summary = "mon%plurals% %names% %isorare% running on a deleted store";
+        let detail = format!("mon.{name} loses its store when it stops: take a backup, and recreate it");
+        checks.add("MON_STORE_DELETED", Severity::Error, summary).detail.push(detail);
+    }
     if let Some(sync) = here.live.health.slow_sync {
         let summary = "mon%plurals% %names% %hasorhave% a slow disk";
         let detail = format!("mon.{name} takes {:.1} s to sync its store", sync.as_secs_f64());
