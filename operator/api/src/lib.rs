@@ -48,6 +48,6 @@ pub use status::{
     FencedNode, FinishedOperation, HealingStatus, Hold, HoldReason, MemberSpec, MemberState, MemberStatus,
     MonClusterStatus, Operation, OperationKind, OperationResult, OutageCause, PaxosStatus, QuorumState,
     QuorumStatus, Recovery, ReleaseStatus, ReplacementRecord, RequestResult, RequestStatus, Rollout,
-    RunningBackup, Step, VOLATILE_STORE, VersionStatus,
+    RunningBackup, STORE_DELETED, Step, VOLATILE_STORE, VersionStatus,
 };
 pub use validated::{Invalid, ValidatedCluster};

@@ -21,6 +21,8 @@ use crate::{CephRelease, MemberName, Moment};
 
 /// The reason of conditions and replacements for a member whose PVC is Terminating.
 pub const CLAIM_DELETED: &str = "ClaimDeleted";
+/// The reason of conditions and replacements for a member whose files were deleted while it runs.
+pub const STORE_DELETED: &str = "StoreDeleted";
 /// The reason of conditions for a member whose store a reboot would delete.
 pub const VOLATILE_STORE: &str = "VolatileStore";
 
@@ -121,7 +123,7 @@ impl MonClusterStatus {
     /// Returns the condition `StorageHealthy` if it says that a running member is about to lose its store.
     pub fn store_danger(&self) -> Option<&Condition> {
         self.condition("StorageHealthy")
-            .filter(|it| [CLAIM_DELETED, VOLATILE_STORE].contains(&it.reason.as_str()))
+            .filter(|it| [CLAIM_DELETED, STORE_DELETED, VOLATILE_STORE].contains(&it.reason.as_str()))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Stores that work now, and that a routine event would destroy. The operator stops no such member for a rollout or for
 //! hibernation.
 
-use moncluster_api::{CLAIM_DELETED, MemberName, VOLATILE_STORE};
+use moncluster_api::{CLAIM_DELETED, MemberName, STORE_DELETED, VOLATILE_STORE};
 
 use crate::action::Action;
 use crate::observation::StoreCheck;
@@ -14,15 +14,30 @@ use crate::view::View;
 pub(crate) enum Danger {
     /// Its PVC is Terminating. Kubernetes keeps that only as long as a pod on a node uses it.
     ClaimDeleted,
+    /// Its files were deleted. The monitor works on with those that it has open.
+    StoreDeleted,
     /// A reboot deletes it.
     Volatile,
+}
+
+impl Danger {
+    /// Returns the reason and the cause of a replacement, if the store lasts only as long as its pod.
+    pub(crate) fn deletion(self) -> Option<(&'static str, &'static str)> {
+        match self {
+            Self::ClaimDeleted => Some((CLAIM_DELETED, "its PVC was deleted")),
+            Self::StoreDeleted => Some((STORE_DELETED, "its files were deleted")),
+            Self::Volatile => None,
+        }
+    }
 }
 
 /// Returns what threatens the store of a member whose pod is on a node.
 pub(crate) fn find(view: &View<'_>, name: &MemberName) -> Option<Danger> {
     let pod = view.observation.pods.get(name).filter(|pod| pod.node.is_some())?;
+    let has_no_files = || view.answer(name).is_some_and(|it| it.disk_bytes_total > 0 && it.store_bytes == 0);
     match view.store(name)?.deleting {
         true => Some(Danger::ClaimDeleted),
+        false if has_no_files() => Some(Danger::StoreDeleted),
         false => (pod.store_check == StoreCheck::Volatile).then_some(Danger::Volatile),
     }
 }
@@ -61,6 +76,7 @@ pub(crate) fn remark(view: &View<'_>) -> Option<(&'static str, String)> {
 pub(crate) fn why_kept(view: &View<'_>, name: &MemberName) -> Option<&'static str> {
     match find(view, name) {
         Some(Danger::ClaimDeleted) => Some("its PVC was deleted, and lasts only as long as its pod"),
+        Some(Danger::StoreDeleted) => Some("its files were deleted, and last only as long as it runs"),
         Some(Danger::Volatile) => Some("a reboot would delete its store"),
         None => is_unchecked(view, name).then_some("its store is being checked"),
     }
@@ -82,15 +98,15 @@ pub(crate) fn problem(view: &View<'_>) -> Option<(&'static str, String)> {
     let all = || view.voters.iter().filter(|name| find(view, name) == Some(danger));
     let names = all().map(|name| format!("mon.{name}")).collect::<Vec<_>>().join(", ");
     let rollout = if all().all(|name| is_updated(view, name)) { "" } else { "; the rollout waits for that" };
-    Some(match danger {
-        Danger::ClaimDeleted => (
-            CLAIM_DELETED,
+    Some(match danger.deletion() {
+        Some((reason, cause)) => (
+            reason,
             format!(
-                "the store of {names} lasts only as long as its pod, because its PVC was deleted: delete no pod and \
-                 drain no node until the operator has replaced each such member{rollout}"
+                "the store of {names} lasts only as long as its pod, because {cause}: delete no pod and drain no node \
+                 until the operator has replaced each such member{rollout}"
             ),
         ),
-        Danger::Volatile => {
+        None => {
             let advice = match view.observation.status.bootstrapped {
                 true => format!(
                     "reboot no node, provide volumes on the nodes' disks, and then replace one member at a time, \

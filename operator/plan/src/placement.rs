@@ -24,7 +24,7 @@ pub(crate) fn advice(view: &View<'_>) -> String {
     match spare(view).next() {
         Some((name, _)) => format!(
             "node {name} has no free volume of {size}{class}: add one, delete a PVC that is retained there, add another \
-             node, or correct spec.storage"
+             node, or correct spec.storage; with localStorage, check the node's provisioner pod instead"
         ),
         None if nodes().any(|node| node.fits) && !nodes().any(|node| is_allowed(view, node)) => {
             format!(
@@ -135,7 +135,9 @@ pub(crate) fn advice_for(view: &View<'_>, name: &MemberName) -> String {
         None => return advice(view),
         Some((node, fact)) if !is_usable(view, fact) => format!("its own node {node} is not usable now"),
         Some((node, fact)) if fact.no_volume => {
-            format!("its own node {node} has no free volume: add one, or delete a PVC that is retained there")
+            format!(
+                "its own node {node} has no free volume: add one or, with localStorage, check the node's provisioner pod"
+            )
         }
         Some(_) => {
             "it gives up its own node only among three or more members, none on a cordoned node".into()

@@ -168,6 +168,7 @@ pub(crate) const ALL: &[Scenario] = &[
     on_nodes("install::upgrade_and_uninstall", install::upgrade_and_uninstall),
     Scenario { needs_ceph_cli: true, ..on_three_nodes("bare::chart_and_ceph_s", bare::chart_and_ceph_s) },
     on_three_nodes("bare::store_lost", bare::store_lost),
+    on_three_nodes("bare::directories_deleted", bare::directories_deleted),
     on_three_nodes("bare::six_replacements", bare::six_replacements),
     on_bare_disks("bare::previous_release", bare::previous::upgrade),
     on_bare_disks("bare::year", bare::year::year),

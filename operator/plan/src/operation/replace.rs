@@ -9,7 +9,9 @@
 
 use std::ops::ControlFlow::Break;
 
-use moncluster_api::{CLAIM_DELETED, MemberName, Operation, OperationResult, OutageCause, Step};
+use moncluster_api::{
+    CLAIM_DELETED, MemberName, Operation, OperationResult, OutageCause, STORE_DELETED, Step,
+};
 
 use super::{new_member, removed_member, yield_to_healing};
 use crate::action::{Action, Role, Verb};
@@ -89,7 +91,7 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation, new: &MemberName) -> 
 
 /// Returns whether this reason replaces a healthy member.
 pub(crate) fn is_voluntary(reason: &str) -> bool {
-    [REQUESTED, SPREAD, DRAIN, EXPOSE, MIGRATE, CLAIM_DELETED].contains(&reason)
+    [REQUESTED, SPREAD, DRAIN, EXPOSE, MIGRATE, CLAIM_DELETED, STORE_DELETED].contains(&reason)
 }
 
 fn abort(p: &mut Planner<'_>, operation: &Operation, new: &MemberName, why: String) -> Choice {
@@ -135,7 +137,7 @@ fn vacate(p: &mut Planner<'_>, operation: &Operation, new: &MemberName) -> Optio
     let is_tied_elsewhere =
         |nodes: &Vec<String>| member.node_name.as_ref().is_none_or(|it| !nodes.contains(it));
     // The other reasons to replace a working member can wait for a spare node.
-    let is_urgent = [CLAIM_DELETED, REQUESTED].contains(&operation.reason.as_str())
+    let is_urgent = [CLAIM_DELETED, STORE_DELETED, REQUESTED].contains(&operation.reason.as_str())
         || operation.reason == OutageCause::AddressLost.to_string();
     let is_due = is_overdue(view, member) && !has_failed_on_own_node(p, old)
         || is_urgent && !placement::has_spare(view);

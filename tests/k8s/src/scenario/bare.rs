@@ -41,6 +41,22 @@ pub(super) fn store_lost(world: &World) -> Result<()> {
     wait::until("the old directory to be deleted", TIMEOUT, || Ok((!directory.exists()).then_some(())))
 }
 
+/// The directories of all members are deleted while they run. They are replaced, and no write is lost.
+pub(super) fn directories_deleted(world: &World) -> Result<()> {
+    let cluster = monitors(world)?;
+    let load = world.load(&cluster)?;
+    let old = cluster.members()?;
+    for member in &old {
+        std::fs::remove_dir_all(directory_of(world, &cluster, member)?)?;
+    }
+    wait::until("all members to be replaced", HEALING_TIMEOUT, || {
+        let is_old = |member: &Member| old.iter().any(|it| it.name == member.name);
+        Ok((!cluster.members()?.iter().any(is_old)).then_some(()))
+    })?;
+    cluster.wait_idle(3, TIMEOUT)?;
+    world.finish(load)
+}
+
 /// One node's monitor is replaced six times, for different causes. No volume runs out, and no store is left.
 pub(super) fn six_replacements(world: &World) -> Result<()> {
     let cluster = monitors(world)?;
@@ -119,8 +135,8 @@ fn member_on(cluster: &Cluster, node: usize) -> Result<Member> {
     found.with_context(|| format!("no member runs on n{node}"))
 }
 
-/// Empties a member's directory, and kills its container. Returns the directory.
-fn wipe(world: &World, cluster: &Cluster, victim: &Member) -> Result<PathBuf> {
+/// Returns where this machine has a member's directory.
+fn directory_of(world: &World, cluster: &Cluster, victim: &Member) -> Result<PathBuf> {
     let claim = world
         .kube
         .get(&format!("/api/v1/namespaces/{}/persistentvolumeclaims/{}", cluster.namespace, victim.pvc))?;
@@ -128,7 +144,12 @@ fn wipe(world: &World, cluster: &Cluster, victim: &Member) -> Result<PathBuf> {
         world.kube.get(&format!("/api/v1/persistentvolumes/{}", text(&claim["spec"]["volumeName"])))?;
     let name =
         Path::new(text(&volume["spec"]["local"]["path"])).file_name().context("the volume has no path")?;
-    let directory = world.lab()?.stores_of(lab::node_number(&victim.node)?).join(name);
+    Ok(world.lab()?.stores_of(lab::node_number(&victim.node)?).join(name))
+}
+
+/// Empties a member's directory, and kills its container. Returns the directory.
+fn wipe(world: &World, cluster: &Cluster, victim: &Member) -> Result<PathBuf> {
+    let directory = directory_of(world, cluster, victim)?;
     let pod = cluster.pod(&victim.pod)?.context("the member has no pod")?;
     // The monitor creates no file meanwhile, and does not exit by itself.
     rustix::process::kill_process(world.container_process(&pod)?, rustix::process::Signal::STOP)?;
