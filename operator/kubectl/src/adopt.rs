@@ -83,7 +83,7 @@ pub(crate) async fn prepare(access: &ClusterClient, options: AdoptOptions) -> Re
     let has_cluster = access.clusters().get_opt(name).await?.is_some();
     ensure!(
         !has_monitors || !has_cluster,
-        "MonCluster {name} exists: add --no-monitors to adopt only OSDs; if it is a new, empty cluster, delete it with its PVCs and the Secret {name}-mon-keyring"
+        "MonCluster {name} exists: add --no-monitors to adopt only OSDs; if it is a new, empty cluster, delete it with its PVCs and the Secret {name}-mon-keyring; if it has lost its PVCs, see docs/guides/runbook.md, \"Monitor PVCs are deleted\""
     );
     let will = if options.dry_run { "would become" } else { "becomes" };
     for (claim, (_, volume)) in &volumes {

@@ -3,6 +3,7 @@
 pub(crate) mod mounts;
 pub(crate) mod priority;
 mod probes;
+pub(crate) mod provisioner;
 mod storage;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -157,7 +158,8 @@ fn quorum(screen: &Screen) -> Finding {
         }
         QuorumState::Lost => (
             Severity::Critical,
-            "bring back nodes or volumes of members; if they are gone: kubectl moncluster recover",
+            "bring back nodes or volumes of members; if they are gone: kubectl moncluster recover\n\
+             a deleted PVC may have left a Released volume: see docs/guides/runbook.md, \"Monitor PVCs are deleted\"",
         ),
         QuorumState::Unknown if !screen.status.bootstrapped => {
             (Severity::Warning, "the first monitor is being created: check the operation and its pod")
@@ -285,7 +287,9 @@ mod tests {
 
     #[test]
     fn a_store_in_danger_is_critical_even_with_full_quorum() {
-        for (reason, code) in [("ClaimDeleted", 3), ("VolatileStore", 3), ("DiskSlow", 2)] {
+        for (reason, code) in
+            [("ClaimDeleted", 3), ("StoreDeleted", 3), ("VolatileStore", 3), ("DiskSlow", 2)]
+        {
             let mut screen = screen("full");
             let conditions = &mut screen.status.conditions;
             conditions.retain(|it| it.kind != "StorageHealthy");

@@ -112,6 +112,9 @@ async fn run(arguments: Arguments) -> Result<ExitCode> {
                 doctor::priority::diagnose(&access)
             );
             findings.extend(mounts.into_iter().chain(doctor::of_monitor(answer, &stopped)).chain(priority));
+            if doctor::exit_code(&findings) != 0 {
+                findings.extend(doctor::provisioner::diagnose(&access).await);
+            }
             print!("{}", doctor::report(&findings));
             Ok(ExitCode::from(doctor::exit_code(&findings)))
         }
