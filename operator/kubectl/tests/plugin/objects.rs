@@ -55,6 +55,7 @@ pub(crate) fn serve(change: impl FnOnce(&mut Objects)) -> Server {
                 "metadata": {"name": "web", "namespace": "app"},
                 "spec": {"containers": [], "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]},
             }]}),
+            "/apis/apps/v1/daemonsets" => json!({"metadata": {}, "items": []}),
             "/api/v1/namespaces/app/persistentvolumeclaims/data" => objects.claim.clone(),
             "/api/v1/namespaces/app/events" => json!({"metadata": {}, "items": objects.events}),
             "monclusters" => json!({"metadata": {}, "items": [objects.cluster]}),
