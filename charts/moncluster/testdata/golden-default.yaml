@@ -9,9 +9,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
   annotations:
     # Pods that name a deleted class are rejected, and monitors outlive the chart.
     helm.sh/resource-policy: keep
@@ -30,9 +30,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -56,9 +56,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 spec:
   minAvailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -78,9 +78,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 ---
 # Source: moncluster/templates/rbac.yaml
 # Nodes and volumes are only read, to check placement and the state of the members' nodes and volumes.
@@ -92,9 +92,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 rules:
   - apiGroups: [""]
     resources: [nodes, persistentvolumes]
@@ -176,9 +176,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [moncluster.io]
@@ -197,9 +197,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -219,9 +219,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -242,9 +242,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -264,9 +264,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -287,9 +287,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 spec:
   selector:
     app.kubernetes.io/name: moncluster
@@ -310,9 +310,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 spec:
   replicas: 2
   selector:
@@ -326,9 +326,9 @@ spec:
         app.kubernetes.io/name: moncluster
         app.kubernetes.io/instance: release
         app.kubernetes.io/component: operator
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "0.4.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: moncluster-0.3.0
+        helm.sh/chart: moncluster-0.4.0
     spec:
       serviceAccountName: release-moncluster-operator
       priorityClassName: release-moncluster-monitors
@@ -341,14 +341,14 @@ spec:
       terminationGracePeriodSeconds: 10
       containers:
         - name: operator
-          image: localhost/moncluster:0.3.0
+          image: localhost/moncluster:0.4.0
           imagePullPolicy: IfNotPresent
           command: [/usr/bin/moncluster-operator]
           env:
             - name: MONCLUSTER_LISTEN
               value: "[::]:8080"
             - name: MONCLUSTER_MONITOR_IMAGE
-              value: localhost/moncluster:0.3.0
+              value: localhost/moncluster:0.4.0
             - name: MONCLUSTER_MONITOR_PULL_POLICY
               value: IfNotPresent
             - name: MONCLUSTER_PRIORITY_CLASS
@@ -427,9 +427,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 spec:
   matchConstraints:
     resourceRules:
@@ -454,9 +454,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 spec:
   policyName: release-moncluster-operator-mons-volumes-in-use
   validationActions: [Deny]
@@ -488,7 +488,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: localhost/moncluster:0.3.0
+      image: localhost/moncluster:0.4.0
       imagePullPolicy: IfNotPresent
       # No DNS is needed here: the kubelet passes Service addresses as environment variables.
       command: [/usr/bin/moncluster-operator, check, --url, "http://$(RELEASE_MONCLUSTER_OPERATOR_SERVICE_HOST):8080/readyz"]

@@ -9,9 +9,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
   annotations:
     # Pods that name a deleted class are rejected, and monitors outlive the chart.
     helm.sh/resource-policy: keep
@@ -46,9 +46,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -137,9 +137,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
   annotations:
     example.org/role: mons
 ---
@@ -168,9 +168,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
     grafana_dashboard: "1"
 data:
   moncluster.json: |
@@ -633,9 +633,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 rules:
   - apiGroups: [""]
     resources: [nodes, persistentvolumes]
@@ -708,9 +708,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -747,9 +747,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 rules:
   - apiGroups: [moncluster.io]
     resources: [monclusters]
@@ -816,9 +816,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 rules:
   - apiGroups: [moncluster.io]
     resources: [monclusters]
@@ -886,9 +886,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 rules:
   - apiGroups: [""]
     resources: [configmaps]
@@ -906,9 +906,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 rules:
   - apiGroups: [""]
     resources: [configmaps]
@@ -926,9 +926,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -965,9 +965,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -987,9 +987,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -1009,9 +1009,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -1031,9 +1031,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -1053,9 +1053,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -1076,9 +1076,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 spec:
   selector:
     app.kubernetes.io/name: moncluster
@@ -1589,9 +1589,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
 spec:
   replicas: 1
   selector:
@@ -1605,9 +1605,9 @@ spec:
         app.kubernetes.io/name: moncluster
         app.kubernetes.io/instance: release
         app.kubernetes.io/component: operator
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "0.4.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: moncluster-0.3.0
+        helm.sh/chart: moncluster-0.4.0
         team: storage
       annotations:
         example.org/reason: why
@@ -1756,9 +1756,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
     release: prometheus
 spec:
   selector:
@@ -1782,9 +1782,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
     release: prometheus
 spec:
   namespaceSelector:
@@ -1813,9 +1813,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
     release: prometheus
 spec:
   namespaceSelector:
@@ -1844,9 +1844,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.3.0
+    helm.sh/chart: moncluster-0.4.0
     release: prometheus
 spec:
   # Tested by testdata/alerts_test.yaml. The operator's metrics describe clusters, and a monitor's describe itself.
