@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
@@ -107,7 +107,8 @@ impl Trust {
     fn new(certificates: Vec<CertificateDer<'static>>) -> Self {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(certificates.iter().cloned());
-        Self { certificates, roots, algorithms: ring::default_provider().signature_verification_algorithms }
+        let algorithms = ClientConfig::builder().crypto_provider().signature_verification_algorithms;
+        Self { certificates, roots, algorithms }
     }
 }
 
@@ -194,8 +195,7 @@ impl<In: Transport> Connector<In> for TlsConnector {
             Some(below) if to.needs_tls() => below,
             plain => return Ok(plain.map(Either::A)),
         };
-        let config = ClientConfig::builder_with_provider(ring::default_provider().into())
-            .with_safe_default_protocol_versions()?
+        let config = ClientConfig::builder()
             .dangerous()
             .with_custom_certificate_verifier(self.0.clone())
             .with_no_client_auth();

@@ -127,7 +127,6 @@ mod tests {
 
     #[tokio::test]
     async fn a_rejected_request_is_sent_once() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let count = Arc::new(AtomicU32::new(0));
         let counter = count.clone();
         let server = axum::Router::new().fallback(async move || {

@@ -62,8 +62,6 @@ fn in_runtime(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<
 }
 
 async fn connect() -> anyhow::Result<kube::Client> {
-    // The process may have installed it already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let kubeconfig = kube::Config::infer()
         .await
         .context("cannot find a Kubernetes cluster: set KUBECONFIG, or run in a pod")?;

@@ -330,7 +330,6 @@ async fn over_tls_the_token_opens_v1() {
     let ask = move |token: Option<&'static str>| {
         let (url, pem) = (url.clone(), pem.clone());
         tokio::task::spawn_blocking(move || {
-            let _ = rustls::crypto::ring::default_provider().install_default();
             let root = ureq::tls::Certificate::from_pem(pem.as_bytes()).unwrap();
             let tls = ureq::tls::TlsConfig::builder().root_certs([root].into()).build();
             let agent: ureq::Agent =

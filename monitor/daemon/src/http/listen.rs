@@ -84,8 +84,6 @@ fn log_server_error(ended: std::io::Result<()>) {
 }
 
 async fn load(files: &TlsFiles) -> Result<RustlsConfig, HttpError> {
-    // The process may have installed it already, for another endpoint.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let read = read_tls_config(files).await;
     let source = |source| HttpError::Tls { certificate: files.certificate.clone(), source };
     Ok(RustlsConfig::from_config(read.map_err(source)?))
