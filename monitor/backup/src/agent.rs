@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{
+    CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature,
+};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
@@ -107,8 +109,7 @@ impl Trust {
     fn new(certificates: Vec<CertificateDer<'static>>) -> Self {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(certificates.iter().cloned());
-        let algorithms = ClientConfig::builder().crypto_provider().signature_verification_algorithms;
-        Self { certificates, roots, algorithms }
+        Self { certificates, roots, algorithms: provider().signature_verification_algorithms }
     }
 }
 
@@ -195,7 +196,8 @@ impl<In: Transport> Connector<In> for TlsConnector {
             Some(below) if to.needs_tls() => below,
             plain => return Ok(plain.map(Either::A)),
         };
-        let config = ClientConfig::builder()
+        let config = ClientConfig::builder_with_provider(provider().into())
+            .with_safe_default_protocol_versions()?
             .dangerous()
             .with_custom_certificate_verifier(self.0.clone())
             .with_no_client_auth();
@@ -240,6 +242,11 @@ impl std::fmt::Debug for TlsTransport {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("TlsTransport")
     }
+}
+
+#[expect(deprecated, reason = "ring lacks post-quantum key exchange, but is the project's only provider")]
+fn provider() -> CryptoProvider {
+    ring::default_provider()
 }
 
 #[cfg(test)]

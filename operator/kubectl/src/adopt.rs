@@ -262,7 +262,8 @@ async fn create_keyring(access: &ClusterClient) -> Result<()> {
 /// Generates a cephx key: the type AES (u16), no creation time (two u32), the length (u16) and the secret.
 fn new_key() -> Result<String> {
     let mut key = [[1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 16, 0].as_slice(), &[0; 16]].concat();
-    let random = rustls::ClientConfig::builder().crypto_provider().secure_random;
+    #[expect(deprecated, reason = "ring lacks post-quantum key exchange, but is the project's only provider")]
+    let random = rustls::crypto::ring::default_provider().secure_random;
     random.fill(&mut key[12..]).ok().context("the system has no random numbers")?;
     Ok(serde_json::from_value(json!(ByteString(key)))?)
 }

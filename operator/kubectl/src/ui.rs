@@ -52,7 +52,12 @@ pub(crate) async fn prepare(access: &ClusterClient, options: UiOptions) -> Resul
     for certificate in CertificateDer::pem_slice_iter(&entry("ca.crt")?.0) {
         roots.add(certificate?)?;
     }
-    let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    #[expect(deprecated, reason = "ring lacks post-quantum key exchange, but is the project's only provider")]
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let config = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
     let token = String::from_utf8(entry("token")?.0.clone())?;
     Ok(Page { options, pod, token, tls: Arc::new(config).into() })
 }

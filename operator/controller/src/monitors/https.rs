@@ -86,7 +86,16 @@ impl Https {
         for certificate in CertificateDer::pem_slice_iter(authorities.as_bytes()) {
             roots.add(certificate.map_err(failed)?).map_err(failed)?;
         }
-        let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        #[expect(
+            deprecated,
+            reason = "ring lacks post-quantum key exchange, but is the project's only provider"
+        )]
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let config = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .map_err(failed)?
+            .with_root_certificates(roots)
+            .with_no_client_auth();
         let config = Arc::new(config);
         if configs.len() >= CONFIGS_MAX {
             configs.remove(0);
