@@ -227,6 +227,7 @@ fn run_in_sandbox(cluster: &Cluster, requests: &[Request]) -> Result<(Preview, O
                 without_size.join(", ")
             )
         }),
+        impact.unchecked_space(),
         (steps_omitted > 0).then(|| format!("the last {steps_omitted} states between the commands")),
     ];
     let preview = Preview {

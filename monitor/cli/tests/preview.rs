@@ -27,6 +27,7 @@ fn a_preview_keeps_the_read_leases_whatever_the_database_says() {
         ]);
         let output = mon("preview -- osd pool set data size 2").output().unwrap();
         let printed = String::from_utf8_lossy(&output.stdout);
+        assert!(!printed.contains("new health check"), "{printed}");
         assert!(printed.contains("3 -> 2") && !printed.contains("read_lease"), "{in_effect}: {output:?}");
     }
 }

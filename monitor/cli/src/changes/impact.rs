@@ -2,6 +2,8 @@
 //!
 //! Sizes are estimates: a pool's raw usage is divided among its PGs by their share of the object names.
 
+mod space;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -15,6 +17,7 @@ use mon_types::features::Features;
 use mon_types::release::Release;
 use serde::Serialize;
 
+use self::space::{Fullness, Traffic, fullness};
 use super::peering::Peering;
 
 /// `SERVER_REEF` without the bits that mark its generation.
@@ -85,19 +88,6 @@ pub(super) struct Remapped {
     to: Vec<i32>,
 }
 
-/// The used share of an OSD now, and when all PGs are clean after the change.
-#[derive(Debug, Serialize)]
-pub(super) struct Fullness {
-    pub(super) id: i32,
-    pub(super) before: f64,
-    pub(super) after: f64,
-    /// The worst threshold that it then exceeds, or already now if the change affects it.
-    pub(super) state: Option<&'static str>,
-    /// Whether the change causes that state, or maps more PGs to the OSD.
-    #[serde(skip)]
-    is_affected: bool,
-}
-
 #[derive(Debug, Serialize)]
 pub(super) struct LockedOut {
     #[serde(rename = "type")]
@@ -113,16 +103,6 @@ impl Facts {
     pub(super) fn new(release: Release) -> Self {
         Self { release, pool_bytes: None, osds: BTreeMap::new(), peers: Vec::new(), osd_pgs_max: u32::MAX }
     }
-}
-
-/// The bytes that PGs add to each OSD or remove from it, and those that are copied or deleted.
-#[derive(Default)]
-struct Traffic {
-    growth: BTreeMap<i32, f64>,
-    /// The OSDs that the change maps another PG to.
-    targets: BTreeSet<i32>,
-    moved: f64,
-    deleted: f64,
 }
 
 impl Impact {
@@ -177,6 +157,16 @@ impl Impact {
             let shown: BTreeSet<_> = shown.iter().chain(&last.inactive).collect();
             now.iter().any(|pg| !shown.contains(pg)).then(|| format!("{} PGs are {kind}", now.len()))
         })
+    }
+
+    /// Describes the OSD that may most easily run out of space while the data moves.
+    pub(super) fn unchecked_space(&self) -> Option<String> {
+        let peaks = self.osds.iter().filter_map(|osd| Some((osd.id, osd.risky_peak?)));
+        let (id, peak) = peaks.max_by(|a, b| a.1.total_cmp(&b.1))?;
+        Some(format!(
+            "whether osd.{id} has room while the data moves: with its old and its new PGs it would reach {:.0}%",
+            peak * 100.0
+        ))
     }
 
     /// Describes the worst harm: I/O stops, or redundancy is lost.
@@ -316,12 +306,13 @@ impl PoolChange<'_> {
                 shards.map(|(_, osd)| osd).collect::<Vec<_>>()
             };
             let targets = receivers(&[&old.up, &old.acting]);
+            // The data is on the acting set, which differs from the up set during a backfill.
+            let copies = receivers(&[&old.acting]);
+            copies.iter().for_each(|osd| *traffic.incoming.entry(*osd).or_default() += shard_bytes);
             if old.up != new.up && !self.old_pgs.is_empty() {
                 impact.remapped.push(Remapped { pgid: pgid(), from: old.up.clone(), to: new.up.clone() });
-                // The data is on the acting set, which differs from the up set during a backfill.
-                let copies = receivers(&[&old.acting]).len();
-                impact.pgs_moved += usize::from(copies > 0);
-                traffic.moved += copies as f64 * shard_bytes;
+                impact.pgs_moved += usize::from(!copies.is_empty());
+                traffic.moved += copies.len() as f64 * shard_bytes;
             }
             if let Some(revived) = self.revived_pgs.as_ref().unwrap_or(&self.new_pgs).get(seed as usize) {
                 let is_withheld = targets.iter().any(|osd| overloaded.contains(osd));
@@ -419,30 +410,6 @@ pub(super) fn raw_bytes(map: &OsdMap, id: PoolId, stored: u64, used: u64) -> Opt
 /// Returns a client's features without Reef's bit if it has the older meaning, as up to Ceph 16.
 pub(super) fn true_features(features: Features) -> Features {
     if features.contains(Features::SERVER_QUINCY) { features } else { Features(features.0 & !REEF_BIT) }
-}
-
-/// Returns how many of the ratios nearfull, backfillfull and full a used share reaches. As in an OSD, each counts only
-/// above the one before (`OSDService::recalc_full_state`).
-fn full_level(map: &OsdMap, share: f64) -> usize {
-    [map.nearfull_ratio, map.backfillfull_ratio, map.full_ratio]
-        .into_iter()
-        .take_while(|ratio| share >= f64::from(*ratio))
-        .count()
-}
-
-fn fullness(before: &OsdMap, after: &OsdMap, facts: &Facts, traffic: &Traffic) -> Vec<Fullness> {
-    let of_osd = |(id, usage): (&i32, &OsdUsage)| {
-        let now = usage.used / usage.total;
-        let share = (usage.used + traffic.growth.get(id).copied().unwrap_or_default()).max(0.0) / usage.total;
-        let peak = share.max(now);
-        let is_affected = traffic.targets.contains(id) || full_level(after, peak) > full_level(before, peak);
-        let level = full_level(after, if is_affected { peak } else { share });
-        let state = ["nearfull", "backfillfull", "full"].into_iter().take(level).next_back();
-        Fullness { id: *id, before: now, after: share, state, is_affected }
-    };
-    let mut osds: Vec<_> = facts.osds.iter().filter(|(id, _)| after.is_up(OsdId(**id))).map(of_osd).collect();
-    osds.sort_by(|a, b| b.after.total_cmp(&a.after));
-    osds
 }
 
 fn locked_out(before: &OsdMap, after: &OsdMap, facts: &Facts) -> Vec<LockedOut> {

@@ -181,7 +181,7 @@ fn put_versions(write: &mut Transaction, service: &str, first: u32, last: u32) {
 fn settings(monmap: &MonMap, osdmap: &OsdMap, name: &str) -> Result<Settings, Failed> {
     let mut options = Options::new(MonName { id: name.into(), cluster: "ceph".into() });
     for (name, value) in [
-        (opt::MON_OSD_DOWN_OUT_INTERVAL.name(), "0"),
+        (opt::MON_OSD_DOWN_OUT_INTERVAL.name(), NEVER),
         (opt::MON_OSD_REPORT_TIMEOUT.name(), NEVER),
         (opt::MDS_BEACON_GRACE.name(), NEVER),
         (opt::MON_OSDMAP_FULL_PRUNE_ENABLED.name(), "false"),

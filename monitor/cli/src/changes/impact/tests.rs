@@ -267,3 +267,34 @@ fn a_spread_that_all_pgs_have_counts_although_the_rule_does_not_name_its_type() 
         pgs_on(&after, &[0, 1]) + pgs_on(&after, &[2, 3])
     );
 }
+
+/// Returns the impact of moving all shards of an erasure-coded pool to the next of its three OSDs, which have this share in use.
+fn rotate_shards(used: [f64; 3]) -> Impact {
+    let mut maps = [(); 2].map(|()| with_pool(&map(3), |pool| pool.kind = PoolType::Erasure));
+    for (map, osds) in maps.iter_mut().zip([[0, 1, 2], [1, 2, 0]]) {
+        (0..64).for_each(|seed| _ = map.pg_upmap.insert(PgId::new(POOL, seed), osds.map(OsdId).into()));
+    }
+    let mut facts = Facts::new(Release::Tentacle);
+    facts.pool_bytes = Some([(POOL, 3 * 40)].into());
+    facts.osds = (0..).zip(used.map(|used| OsdUsage { total: 100.0, used })).collect();
+    Impact::between(&maps[0], &maps[1], &facts)
+}
+
+#[test]
+fn shards_that_change_places_need_room_for_both() {
+    let (roomy, tight) = (rotate_shards([50.0; 3]), rotate_shards([50.0, 72.0, 60.0]));
+    assert_eq!((roomy.harm(), roomy.unchecked_space(), tight.harm()), (None, None, None));
+    let doubt = tight.unchecked_space().unwrap();
+    assert!(doubt.contains("osd.1 ") && doubt.ends_with("112%"), "{doubt}");
+}
+
+#[test]
+fn draining_a_full_osd_is_no_harm_although_it_gets_other_pgs() {
+    let mut crowded = map(4);
+    (0..64).for_each(|seed| {
+        let osds = if seed > 0 { [0, 1, 2] } else { [1, 2, 3] };
+        crowded.pg_upmap.insert(PgId::new(POOL, seed), osds.map(OsdId).into());
+    });
+    let undone = impact(&crowded, &map(4));
+    assert!(undone.harm().is_none() && undone.unchecked_space().is_some(), "{undone:?}");
+}
