@@ -11,6 +11,7 @@ use mon_daemon::http::AccessView;
 use serde_json::json;
 
 use super::client::{Client, CtlError};
+use super::escape::escape;
 use super::show::{self, format_size};
 use super::{Endpoint, Output};
 
@@ -84,6 +85,11 @@ fn print(
     }
     for Finding { monitor, detail, remedy, .. } in findings {
         writeln!(out, "mon.{monitor}: {detail}\n    -> {remedy}")?;
+    }
+    for (check, summary) in
+        status.health.checks.iter().filter(|(check, _)| status.ready && check.starts_with("MON_"))
+    {
+        writeln!(out, "health: {check}: {}", escape(summary))?;
     }
     match stall {
         Ok(StallReport { detail, remedies, .. }) => {

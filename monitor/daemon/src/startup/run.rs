@@ -63,6 +63,7 @@ use crate::logging::{self, Logs};
 use crate::net::{self, NetConfig};
 use crate::startup::crash;
 use crate::startup::detach;
+use crate::startup::disk_usage::{self, StoreDirectory};
 use crate::startup::host;
 use crate::startup::panics;
 use crate::startup::release;
@@ -182,6 +183,9 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     let Identity { name, fsid, addrs, .. } = &identity;
     info!(%name, %fsid, %addrs, release = settings.release.name(), version = env!("CARGO_PKG_VERSION"), "starting");
 
+    let directory = StoreDirectory::of(&settings.data).map_err(|error| {
+        Failed::new(Exit::Failure, format!("cannot read the store in {}: {error}", settings.data.display()))
+    })?;
     let clock = Clock::new();
     let core = core_config(settings, &prepared.mon_key);
     let auth = Arc::new(ArcSwap::from_pointee(not_ready_auth(&core.services)));
@@ -213,7 +217,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     let published = Published { status: status_reader, kv: kv.clone(), log: log.clone() };
     let handle = CoreHandle::new(requests.clone(), published);
     watch_signals(&events, logs.clone())?;
-    tokio::spawn(super::disk_usage::report(settings.data.clone(), events.clone()));
+    tokio::spawn(disk_usage::report(directory, events.clone()));
     tokio::spawn(damage::watch(Arc::downgrade(&prepared.store), handle.clone()));
     let backups = Backups::start(settings, &prepared.store, &prepared.mon_key, &handle);
     let state = AppState {

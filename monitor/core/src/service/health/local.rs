@@ -55,7 +55,10 @@ fn local_checks(here: &LocalContext<'_>) -> HealthCheckMap {
     }
     if disk.bytes_total > 0 && disk.bytes_store == 0 {
         let summary = "mon%plurals% %names% %isorare% running on a deleted store";
-        let detail = format!("mon.{name} loses its store when it stops: take a backup, and recreate it");
+        let detail = format!(
+            "the files of mon.{name} were deleted, moved or replaced, so it loses its store when it stops: \
+             move them back, or add a new monitor and then remove this one"
+        );
         checks.add("MON_STORE_DELETED", Severity::Error, summary).detail.push(detail);
     }
     if let Some(sync) = here.live.health.slow_sync {
