@@ -206,8 +206,16 @@ fn run_in_sandbox(cluster: &Cluster, requests: &[Request]) -> Result<(Preview, O
     let Outcome { replies, steps, steps_omitted, after, health_checks } = sandbox.run(requests)?;
     let present = sandbox::health_lines(&cluster.query(json!({"prefix": "health"}))?).collect();
     let before = &sandbox.before;
-    let facts = cluster.facts([before, &after], &mut notes)?;
-    let impact = Impact::between(before, &after, &facts);
+    let mut facts = cluster.facts([before, &after], &mut notes)?;
+    let mut impact = Impact::between(before, &after, &facts);
+    // The statistics of all PGs of a large cluster are hundreds of megabytes.
+    if impact.bytes_moved > Some(0) {
+        match cluster.pg_sizes(impact.pools_remapped) {
+            Ok(sizes) => facts.pg_sizes = sizes,
+            Err(error) => notes.push(format!("the sizes of the PGs are unknown: {error}")),
+        }
+        impact = Impact::between(before, &after, &facts);
+    }
     let clients_stopped = stopped::find(cluster, [before, &after], &impact).unwrap_or_else(|why| {
         notes.push(format!("the clients that would stop are not named, which needs mon 'allow *': {why}"));
         Vec::new()

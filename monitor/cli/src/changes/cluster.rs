@@ -34,6 +34,8 @@ pub(super) struct Cluster {
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// A monitor holds a command for the manager until one is available.
 const MANAGER_TIMEOUT: Duration = Duration::from_secs(10);
+/// BlueStore's allocation unit. It also stands in for omap data, which a PG counts only at a deep scrub.
+const OBJECT_OVERHEAD_BYTES: f64 = 4096.0;
 
 impl Cluster {
     pub(super) fn connect(access: &Access) -> Result<Self, Failed> {
@@ -68,11 +70,8 @@ impl Cluster {
     /// Runs a command, and returns its output as JSON.
     pub(super) fn query(&self, mut command: Value) -> Result<Value, Failed> {
         command["format"] = "json".into();
-        let timeout = if command["prefix"] == "osd df" || command["prefix"] == "pg dump" {
-            MANAGER_TIMEOUT
-        } else {
-            TIMEOUT
-        };
+        let is_for_manager = ["osd df", "pg dump", "pg ls"].iter().any(|prefix| command["prefix"] == *prefix);
+        let timeout = if is_for_manager { MANAGER_TIMEOUT } else { TIMEOUT };
         parse_output(&self.run(&command, timeout)?).map_err(failure)
     }
 
@@ -169,31 +168,35 @@ impl Cluster {
 
     /// Returns a doubt unless the manager reports these PGs as clean. Others may need OSDs that the map does not show.
     pub(super) fn unclean_pgs(&self, impact: &Impact) -> Result<Option<String>, Failed> {
-        let status = self.query(json!({"prefix": "status"}))?;
-        if status["mgrmap"]["available"] != true {
+        if self.query(json!({"prefix": "mgr stat"}))?["available"] != true {
             return Ok(Some(
                 "the PGs' present states and the OSDs' limit of PGs, because no manager is available".into(),
             ));
         }
-        let is_clean = |state: &Value| {
-            let has = |word| state.as_str().is_some_and(|state| state.split('+').any(|it| it == word));
-            has("active") && has("clean") && !has("stale")
-        };
-        let mut unclean: BTreeSet<_> = impact.touched.iter().filter(|it| !it.1).map(|it| *it.0).collect();
-        if !impact.touched.is_empty()
-            && !items(&status["pgmap"]["pgs_by_state"]).all(|it| is_clean(&it["state_name"]))
-        {
-            let dump = match self.query(json!({"prefix": "pg dump", "dumpcontents": ["pgs_brief"]})) {
-                Ok(dump) => dump,
-                Err(error) => return Ok(Some(format!("which PGs are not clean: {error}"))),
-            };
-            let clean = items(&dump["pg_stats"]).filter(|pg| is_clean(&pg["state"]));
-            let clean: BTreeSet<PgId> = clean.filter_map(|pg| pg["pgid"].as_str()?.parse().ok()).collect();
-            unclean.extend(impact.touched.keys().filter(|pg| !clean.contains(pg)));
+        if impact.touched.is_empty() {
+            return Ok(None);
         }
+        let unclean = match self.query(json!({"prefix": "pg dump", "dumpcontents": ["pgs_brief"]})) {
+            Ok(dump) => unclean_in(&dump, impact),
+            Err(error) => return Ok(Some(format!("which PGs are not clean: {error}"))),
+        };
         Ok(unclean.first().map(|first| {
             format!("{} PGs that it touches are not clean, such as {first}, and may need other OSDs than the map shows", unclean.len())
         }))
+    }
+
+    /// Returns the relative sizes of these pools' PGs.
+    pub(super) fn pg_sizes(&self, pools: BTreeSet<PoolId>) -> Result<BTreeMap<PgId, f64>, Failed> {
+        let mut sizes = BTreeMap::new();
+        for pool in pools {
+            let list = self.query(json!({"prefix": "pg ls", "pool": pool.0}))?;
+            sizes.extend(items(&list["pg_stats"]).filter_map(|pg| {
+                let count = |name: &str| pg["stat_sum"][name].as_f64().unwrap_or_default().max(0.0);
+                let overhead = (count("num_objects") + 1.0) * OBJECT_OVERHEAD_BYTES;
+                Some((pgid(pg)?, count("num_bytes") + count("num_omap_bytes") + overhead))
+            }));
+        }
+        Ok(sizes)
     }
 
     /// Reads the usage and the connected clients. The usage comes from the manager, so it may be missing.
@@ -240,6 +243,21 @@ impl Cluster {
     }
 }
 
+/// Returns the touched PGs that `pg dump` does not show as clean on the map's OSDs. A report with other OSDs is outdated.
+fn unclean_in(dump: &Value, impact: &Impact) -> Vec<PgId> {
+    let reports: BTreeMap<_, _> = items(&dump["pg_stats"]).filter_map(|pg| Some((pgid(pg)?, pg))).collect();
+    let is_clean = |id: &PgId, osds: &Option<Vec<i32>>| {
+        let (Some(report), Some(osds)) = (reports.get(id), osds) else { return false };
+        let has = |word| report["state"].as_str().is_some_and(|state| state.split('+').any(|it| it == word));
+        has("active") && has("clean") && !has("stale") && report["acting"] == json!(osds)
+    };
+    impact.touched.iter().filter(|(id, osds)| !is_clean(id, osds)).map(|(id, _)| *id).collect()
+}
+
+fn pgid(report: &Value) -> Option<PgId> {
+    report["pgid"].as_str()?.parse().ok()
+}
+
 /// Returns the items of a JSON array.
 pub(super) fn items(array: &Value) -> impl Iterator<Item = &Value> {
     array.as_array().into_iter().flatten()
@@ -247,6 +265,26 @@ pub(super) fn items(array: &Value) -> impl Iterator<Item = &Value> {
 
 fn wait<T>(runtime: &Runtime, timeout: Duration, future: impl Future<Output = T>) -> Result<T, Failed> {
     runtime.block_on(async { tokio::time::timeout(timeout, future).await }).map_err(|_| {
-        failure(format!("no reply within {} s: do the monitors have a quorum?", timeout.as_secs()))
+        let question =
+            if timeout == MANAGER_TIMEOUT { "does the manager run" } else { "do the monitors have a quorum" };
+        failure(format!("no reply within {} s: {question}?", timeout.as_secs()))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pg_is_clean_only_by_a_report_from_its_present_osds() {
+        let id = |seed| PgId::new(PoolId(1), seed);
+        let touched = (0..5).map(|seed| (id(seed), (seed != 4).then(|| vec![0, 1]))).collect();
+        let dump = json!({"pg_stats": [
+            {"pgid": "1.0", "state": "active+clean+scrubbing", "acting": [0, 1]},
+            {"pgid": "1.1", "state": "active+clean", "acting": [2, 3]},
+            {"pgid": "1.2", "state": "active+recovery_wait+degraded", "acting": [0, 1]},
+            {"pgid": "1.4", "state": "active+clean", "acting": [0, 1]},
+        ]});
+        assert_eq!(unclean_in(&dump, &Impact { touched, ..Impact::default() }), [1, 2, 3, 4].map(id));
+    }
 }

@@ -1,6 +1,6 @@
 //! What a change of the OSD map does to PGs, OSDs and clients.
 //!
-//! Sizes are estimates: a pool's raw usage is divided among its PGs by their share of the object names.
+//! Sizes are estimates: a pool's raw usage is divided among its PGs in proportion to the sizes that they report.
 
 mod space;
 
@@ -29,6 +29,8 @@ pub(super) struct Facts {
     release: Release,
     /// The raw bytes of each pool, if a manager reports them.
     pub(super) pool_bytes: Option<BTreeMap<PoolId, u64>>,
+    /// The relative sizes of a pool's PGs. Without them, all objects of the pool count as equally large.
+    pub(super) pg_sizes: BTreeMap<PgId, f64>,
     pub(super) osds: BTreeMap<i32, OsdUsage>,
     pub(super) peers: Vec<PeerGroup>,
     /// An OSD with this many PGs creates no further one (`OSD::maybe_wait_for_max_pg`).
@@ -56,6 +58,8 @@ pub(super) struct Impact {
     pub(super) pgs: usize,
     /// The PGs whose up set changes.
     pub(super) remapped: Vec<Remapped>,
+    #[serde(skip)]
+    pub(super) pools_remapped: BTreeSet<PoolId>,
     /// The number of PGs with a replica or shard to copy.
     pub(super) pgs_moved: usize,
     pub(super) bytes_moved: Option<u64>,
@@ -67,9 +71,9 @@ pub(super) struct Impact {
     pub(super) less_redundant: Vec<String>,
     /// The PGs that stop serving I/O.
     pub(super) inactive: Vec<String>,
-    /// The existing PGs that the change affects, each with whether the map has it on a complete up set.
+    /// The existing PGs that the change affects, each with its OSDs if the map has it on a complete up set.
     #[serde(skip)]
-    pub(super) touched: BTreeMap<PgId, bool>,
+    pub(super) touched: BTreeMap<PgId, Option<Vec<i32>>>,
     /// The OSDs that receive data, and whose size is unknown. The manager reports none for an OSD that is out.
     #[serde(skip)]
     pub(super) osds_without_size: Vec<i32>,
@@ -101,7 +105,14 @@ pub(super) struct LockedOut {
 
 impl Facts {
     pub(super) fn new(release: Release) -> Self {
-        Self { release, pool_bytes: None, osds: BTreeMap::new(), peers: Vec::new(), osd_pgs_max: u32::MAX }
+        Self {
+            release,
+            pool_bytes: None,
+            pg_sizes: BTreeMap::new(),
+            osds: BTreeMap::new(),
+            peers: Vec::new(),
+            osd_pgs_max: u32::MAX,
+        }
     }
 }
 
@@ -135,9 +146,7 @@ impl Impact {
         let overloaded =
             counts.into_iter().filter(|(_, pgs)| *pgs > facts.osd_pgs_max).map(|(osd, _)| osd).collect();
         for pool in &pools {
-            let bytes =
-                facts.pool_bytes.as_ref().and_then(|pools| pools.get(&pool.id)).copied().unwrap_or_default();
-            pool.add_to(&mut impact, bytes as f64, &overloaded, &mut traffic);
+            pool.add_to(&mut impact, facts, &overloaded, &mut traffic);
         }
         let known = |bytes: f64| facts.pool_bytes.is_some().then(|| bytes.round() as u64);
         (impact.bytes_moved, impact.bytes_deleted) = (known(traffic.moved), known(traffic.deleted));
@@ -262,7 +271,9 @@ impl PoolChange<'_> {
     }
 
     /// `overloaded` has the OSDs that would have more PGs than they accept.
-    fn add_to(&self, impact: &mut Impact, bytes: f64, overloaded: &BTreeSet<i32>, traffic: &mut Traffic) {
+    fn add_to(&self, impact: &mut Impact, facts: &Facts, overloaded: &BTreeSet<i32>, traffic: &mut Traffic) {
+        let bytes =
+            facts.pool_bytes.as_ref().and_then(|pools| pools.get(&self.id)).map_or(0.0, |it| *it as f64);
         impact.pgs += self.new_pgs.len();
         // While PGs split or merge, each part is compared with the larger PG that has its objects.
         let seeds = 0..self.old_pgs.len().max(self.new_pgs.len()) as u32;
@@ -272,23 +283,31 @@ impl PoolChange<'_> {
                 .map(|pgs| pgs.get(PoolShape::fold(seed, pgs.len() as u32) as usize).unwrap_or(&none))
         };
         // Unless their number is a power of two, the PGs that split next have twice the objects.
-        let (count, half) = (seeds.end, seeds.end.next_power_of_two() / 2);
-        let weight = |seed| 1 + usize::from(seed < half && seed + half >= count);
+        let names = |seed: u32, count: u32| {
+            let half = count.next_power_of_two() / 2;
+            if seed < half && seed + half >= count { 2.0 } else { 1.0 }
+        };
+        let (count, old_count) = (seeds.end, self.old_pgs.len() as u32);
+        let weight = |seed| {
+            let parent = PoolShape::fold(seed, old_count);
+            let reported = facts.pg_sizes.get(&PgId::new(self.id, parent));
+            names(seed, count) * reported.map_or(1.0, |size| size / names(parent, old_count))
+        };
         // The map does not show where a PG without OSDs has its data, so its bytes stay out of the estimate.
         let held = |seed| Some(present(&pair(seed)[0].acting).count()).filter(|osds| *osds > 0);
         let size = self.before.pool(self.id).map_or(0, |pool| pool.size.into());
-        let shards: usize = seeds.clone().map(|seed| weight(seed) * held(seed).unwrap_or(size)).sum();
+        let shards: f64 = seeds.clone().map(|seed| weight(seed) * held(seed).unwrap_or(size) as f64).sum();
         let pool = self.after.pool(self.id);
         let (touches_all, spreads) = (self.touches_all(), self.spreads());
         traffic.deleted += if pool.is_none() { bytes } else { 0.0 };
         for seed in seeds {
             let [old, new] = pair(seed);
-            let shard_bytes = held(seed).map_or(0.0, |_| bytes * weight(seed) as f64 / shards as f64);
+            let shard_bytes = held(seed).map_or(0.0, |_| bytes * weight(seed) / shards);
             if (seed as usize) < self.old_pgs.len()
                 && (touches_all || old.up != new.up || old.acting != new.acting)
             {
                 let is_complete = old.up == old.acting && present(&old.up).count() == size;
-                impact.touched.insert(PgId::new(self.id, seed), is_complete);
+                impact.touched.insert(PgId::new(self.id, seed), is_complete.then(|| old.up.clone()));
             }
             present(&old.acting).for_each(|osd| *traffic.growth.entry(osd).or_default() -= shard_bytes);
             present(&new.up).for_each(|osd| *traffic.growth.entry(osd).or_default() += shard_bytes);
@@ -311,6 +330,7 @@ impl PoolChange<'_> {
             copies.iter().for_each(|osd| *traffic.incoming.entry(*osd).or_default() += shard_bytes);
             if old.up != new.up && !self.old_pgs.is_empty() {
                 impact.remapped.push(Remapped { pgid: pgid(), from: old.up.clone(), to: new.up.clone() });
+                impact.pools_remapped.insert(self.id);
                 impact.pgs_moved += usize::from(!copies.is_empty());
                 traffic.moved += copies.len() as f64 * shard_bytes;
             }
@@ -334,7 +354,9 @@ impl PoolChange<'_> {
                 map.pool(self.id).map(|pool| (pool.size, pool.min_size, pool.pg_num, pool.peering_crush));
             (of_pool, map.backfillfull_ratio.to_bits(), map.full_ratio.to_bits())
         };
-        limits(self.before) != limits(self.after)
+        // An OSD outside a PG's acting set may have the only copy of its objects until the PG is clean.
+        let stops = |id| self.before.is_up(id) && !self.after.is_up(id);
+        limits(self.before) != limits(self.after) || self.before.existing().any(|(id, _)| stops(id))
     }
 
     /// Returns for each bucket type how many such buckets a PG must keep spanning: as many as all complete PGs span now, because

@@ -231,7 +231,7 @@ fn pgs_without_osds_fill_no_osd_when_they_return() {
     let (original, unmapped) = (map(4), with_pool(&map(4), |pool| pool.crush_rule = 9));
     let back = impact(&unmapped, &original);
     assert_eq!(
-        (back.touched.values().filter(|is_complete| !**is_complete).count(), back.bytes_moved, back.harm()),
+        (back.touched.values().filter(|osds| osds.is_none()).count(), back.bytes_moved, back.harm()),
         (64, Some(0), None)
     );
     let (step, last) = (impact(&original, &unmapped), impact(&original, &original));
@@ -297,4 +297,23 @@ fn draining_a_full_osd_is_no_harm_although_it_gets_other_pgs() {
     });
     let undone = impact(&crowded, &map(4));
     assert!(undone.harm().is_none() && undone.unchecked_space().is_some(), "{undone:?}");
+}
+
+#[test]
+fn an_osd_that_stops_may_have_objects_of_any_pg() {
+    let drained = with_osds(&map(4), &[0], |osd| osd.weight = FixedWeight::ZERO);
+    let stopped = impact(&drained, &with_osds(&drained, &[0], |osd| osd.state = OsdState::EXISTS));
+    assert_eq!((stopped.remapped.len(), stopped.touched.len()), (0, 64));
+}
+
+#[test]
+fn a_large_pg_moves_its_own_bytes() {
+    let (mut before, mut after, large) = (map(4), map(4), PgId::new(POOL, 5));
+    before.pg_upmap.insert(large, [0, 1, 2].map(OsdId).into());
+    after.pg_upmap.insert(large, [0, 1, 3].map(OsdId).into());
+    let mut facts = Facts::new(Release::Tentacle);
+    facts.pool_bytes = Some([(POOL, 3 * 1000)].into());
+    facts.pg_sizes =
+        (0..64).map(|seed| (PgId::new(POOL, seed), if seed == 5 { 937.0 } else { 1.0 })).collect();
+    assert_eq!(Impact::between(&before, &after, &facts).bytes_moved, Some(937));
 }
