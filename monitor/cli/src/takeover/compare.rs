@@ -76,7 +76,9 @@ impl Offer {
                 }
             }
         }
-        report.checked("the commands, arguments and options of the running monitor".into());
+        if !self.commands.is_null() && !self.options.is_null() {
+            report.checked("the commands, arguments and options of the running monitor".into());
+        }
     }
 
     /// Returns commands, arguments (`COMMAND --NAME`) and choices (`COMMAND --NAME=VALUE`).
