@@ -22,6 +22,8 @@ use super::peering::Peering;
 
 /// `SERVER_REEF` without the bits that mark its generation.
 const REEF_BIT: u64 = Features::SERVER_REEF.0 & !Features::SERVER_QUINCY.0;
+/// Fewer PGs than this may all span the same number of buckets by chance, as does the one PG of the pool `.mgr`.
+const CHANCE_PGS: usize = 32;
 
 /// What the cluster reports beside its maps.
 #[derive(Debug)]
@@ -366,9 +368,17 @@ impl PoolChange<'_> {
         let complete = || self.old_pgs.iter().filter(|pg| present(&pg.up).count() == usize::from(pool.size));
         let shared =
             |kind: &i32| Some((*kind, complete().map(|pg| self.peering[0].spread(*kind, &pg.up)).min()?));
-        let of_rule =
-            self.before.crush.rule(pool.crush_rule.into()).into_iter().flat_map(Rule::failure_domains);
-        let of_all = self.before.crush.types.keys().filter_map(shared).filter(|(_, buckets)| *buckets > 1);
+        let rule = self.before.crush.rule(pool.crush_rule.into());
+        let of_rule = rule.into_iter().flat_map(Rule::failure_domains);
+        let is_intended =
+            self.old_pgs.len() >= CHANCE_PGS || rule.is_some_and(|it| it.take_roots().count() > 1);
+        let of_all = self
+            .before
+            .crush
+            .types
+            .keys()
+            .filter_map(shared)
+            .filter(|(_, buckets)| is_intended && *buckets > 1);
         of_all.chain(of_rule.map(|kind| (kind, usize::MAX))).collect()
     }
 

@@ -266,6 +266,10 @@ fn a_spread_that_all_pgs_have_counts_although_the_rule_does_not_name_its_type() 
         impact(&before, &after).less_redundant.len(),
         pgs_on(&after, &[0, 1]) + pgs_on(&after, &[2, 3])
     );
+    let [before, mut after] =
+        [before, after].map(|map| with_pool(&map, |pool| (pool.pg_num, pool.pgp_num) = (1, 1)));
+    after.pg_upmap.insert(PgId::new(POOL, 0), [0, 1].map(OsdId).into());
+    assert_eq!(impact(&before, &after).harm(), None, "one PG spans two rooms by chance");
 }
 
 /// Returns the impact of moving all shards of an erasure-coded pool to the next of its three OSDs, which have this share in use.
