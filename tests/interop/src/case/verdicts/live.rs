@@ -217,6 +217,14 @@ impl Live {
         }
         self.query(json!({"prefix": "osd undo-to", "epoch": self.first_epoch}))?;
         set_ratios([0.85, 1.0, 1.0])?;
+        // An OSD at its limit of PGs forgets at the next map that it owes a backfill target (`OSD::consume_map`), and
+        // the PG is stuck until it peers again.
+        let repeers = if self.situation == Situation::Crowded { 2 * PGS } else { 0 };
+        for _ in 0..repeers {
+            let now = self.settle(|now| now.is_clean() || now.activating().is_some())?;
+            let Some(pg) = now.activating() else { break };
+            self.query(json!({"prefix": "pg repeer", "pgid": pg}))?;
+        }
         self.settle(Snapshot::is_clean).context("after the undo")?;
         set_ratios([0.85, 0.9, 0.95])
     }

@@ -83,6 +83,11 @@ impl Snapshot {
             && self.pgs.values().all(|pg| accepts(&pg.state))
     }
 
+    /// Returns a PG that waits for its backfill targets to create it.
+    pub(super) fn activating(&self) -> Option<&str> {
+        self.pgs.iter().find(|(_, pg)| pg.state.starts_with("activating")).map(|(id, _)| id.as_str())
+    }
+
     pub(super) fn is_clean(&self) -> bool {
         self.osds_down == 0 && self.osds_too_full.is_empty() && self.all(|state| state == "active+clean")
     }
