@@ -262,6 +262,7 @@ impl Consensus {
     /// When the monitor must halt.
     pub fn persisted(&mut self, cx: &mut Cx<'_>, id: WriteId) -> Result<(), Halt> {
         self.sync_done(cx, id);
+        self.elector.persisted(cx.now.mono, id);
         self.paxos.persisted(cx, id)?;
         self.sync_persisted(cx, id)?;
         self.fence_persisted(cx, id)?;

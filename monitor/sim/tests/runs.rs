@@ -1,6 +1,7 @@
 //! A few simulator runs with everything enabled, in an ordinary build. `make test` and the soak run more
 //! (`xtask/src/sim.rs`).
 
+use mon_sim::mode::Mode;
 use mon_sim::run::run;
 use mon_sim::{Plan, Registers};
 
@@ -27,4 +28,10 @@ fn the_same_seed_is_the_same_run() {
 fn reading_a_run_does_not_change_it() {
     let hash = |readable| run::<Registers>(Plan::from_seed(3, EVENTS), readable).hash;
     assert_eq!(hash(true), hash(false));
+}
+
+/// Every sync takes 2 s, and the leader has three writes queued when a peon returns.
+#[test]
+fn an_election_outlasts_the_writes_before_its_proposal() {
+    assert_eq!(Mode::Monitor.run(Mode::Monitor.plan(660_358_379, 2500), false).violation, None);
 }

@@ -37,8 +37,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha12Rng;
 
 use crate::bug::{self, Bug};
-use crate::config::Config;
-use crate::config::Identity;
+use crate::config::{Config, Identity};
 use crate::consensus::members::Members;
 use crate::consensus::peer_liveness::Liveness;
 use crate::cx::Cx;
@@ -209,6 +208,8 @@ struct Candidacy {
     reminded: BTreeSet<Rank>,
     voted_at: Duration,
     deadline: Duration,
+    /// The write that the proposal still waits for, and the timeout that the voters get from then on.
+    unsent: Option<(WriteId, Duration)>,
 }
 
 #[derive(Debug, Clone)]
@@ -345,6 +346,7 @@ impl Elector {
             reminded: BTreeSet::new(),
             voted_at: cx.now.mono,
             deadline: cx.now.mono,
+            unsent: None,
         });
         self.declare_victory(cx, input);
     }

@@ -11,7 +11,7 @@ use crate::config::Config;
 /// Fsyncs shorter than this need no timeout extension.
 pub(super) const SLOW_SYNC_MIN: Duration = Duration::from_millis(100);
 /// Maximum consecutive fsyncs within one timeout: epoch and promise, on the leader and then on a peon.
-const SYNCS_PER_TIMEOUT: u32 = 4;
+pub(super) const SYNCS_PER_TIMEOUT: u32 = 4;
 /// Maximum consecutive round trips within one timeout: a proposal, the counter-proposal, and its ack.
 const ROUND_TRIPS_PER_TIMEOUT: u32 = 2;
 

@@ -16,7 +16,9 @@ use super::{
     Reaction, Received, classic, may_lead, send,
 };
 use crate::bug::{self, Bug};
+use crate::consensus::timeouts::SYNCS_PER_TIMEOUT;
 use crate::cx::Cx;
+use crate::effect::WriteId;
 
 impl Elector {
     /// Starts an election. A caller that can wait has already checked [`Elector::not_before`].
@@ -49,6 +51,7 @@ impl Elector {
             reminded: BTreeSet::new(),
             voted_at: now,
             deadline: now + timeout,
+            unsent: self.epoch_write.map(|write| (write, timeout)),
         });
         let m = self.proposal(now, input);
         for (_, info) in input.members.others() {
@@ -57,6 +60,17 @@ impl Elector {
             }
         }
         self.maybe_declare_victory(cx, input);
+    }
+
+    /// Gives the voters their time once the proposal has left. The slack allows for the fsync of the epoch, but not for
+    /// the writes that were queued before it.
+    pub(crate) fn persisted(&mut self, now: Duration, id: WriteId) {
+        if let Some(candidacy) = &mut self.candidacy
+            && let Some((_, timeout)) = candidacy.unsent.take_if(|(write, _)| *write <= id)
+        {
+            let restarted = (now + timeout).saturating_sub(self.slack / SYNCS_PER_TIMEOUT);
+            candidacy.deadline = candidacy.deadline.max(restarted);
+        }
     }
 
     /// Resends a message that a member may have missed: the proposal, if this monitor is a candidate that the
