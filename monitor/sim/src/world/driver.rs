@@ -91,7 +91,7 @@ impl<P: Process> World<P> {
             Effect::WatchDaemons(watch) => self.watch_daemons(node, &watch),
             Effect::Halt(halt) => self.halted(node, halt),
             Effect::Log(level, text) => {
-                self.check_death(&text);
+                self.check_death(node, &text);
                 self.trace.mix_bytes(text.as_bytes());
                 if level != Level::Debug || self.trace.is_readable() {
                     self.trace.line(self.now, || format!("{} {level:?}: {text}", name(node)));

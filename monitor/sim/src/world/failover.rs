@@ -89,21 +89,30 @@ impl<P: Process> World<P> {
     }
 
     fn connect_to_daemon(&self, node: usize, gid: GlobalId) -> ProbeResult {
-        // A single monitor has no second opinion.
-        let has_peers = || self.nodes[node].core().is_some_and(|core| core.consensus().monmap().size() > 1);
         match (self.daemons.has_session(gid), Firewall::of(gid)) {
             (None, _) | (_, Firewall::RejectsAll) => ProbeResult::Gone,
             (Some(false), Firewall::CutDrops) => ProbeResult::Unknown,
-            (Some(false), Firewall::CutRejects(from)) if from == node && has_peers() => ProbeResult::Gone,
+            (Some(false), Firewall::CutRejects(from)) if from == node && !self.is_alone(node) => {
+                ProbeResult::Gone
+            }
             (Some(_), Firewall::None | Firewall::CutDrops | Firewall::CutRejects(_)) => ProbeResult::Alive,
         }
     }
 
+    /// A single monitor has no second opinion.
+    fn is_alone(&self, node: usize) -> bool {
+        self.nodes[node].core().is_none_or(|core| core.consensus().monmap().size() <= 1)
+    }
+
     /// Checks a monitor's log line for a false failover. The maps do not show whether a daemon was removed because
     /// of a probe or the beacon grace.
-    pub(super) fn check_death(&mut self, line: &str) {
+    pub(super) fn check_death(&mut self, node: usize, line: &str) {
         let gid = line.strip_prefix("daemon with gid ").and_then(|rest| rest.split(' ').next()?.parse().ok());
-        if gid.is_some_and(|gid| self.daemons.has_session(GlobalId(gid)).is_some()) {
+        // The other members were removed while the firewall rejected this one, so it rejects all monitors.
+        let is_excused = |gid| {
+            matches!(Firewall::of(gid), Firewall::CutRejects(from) if from == node) && self.is_alone(node)
+        };
+        if gid.map(GlobalId).is_some_and(|gid| self.daemons.has_session(gid).is_some() && !is_excused(gid)) {
             self.violate("false failover", format!("it runs, but: {line}"));
         }
     }
