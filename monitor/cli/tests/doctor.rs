@@ -4,6 +4,7 @@
 mod support;
 
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
@@ -59,6 +60,21 @@ fn dead_and_stopped_monitors() {
         );
     }
     kill_process(pid, Signal::CONT).unwrap();
+}
+
+#[test]
+fn a_store_that_is_moved_under_a_running_peer() {
+    let dev = Dev::up("3", &[]);
+    std::fs::rename(dev.path("mon.c"), dev.path("moved")).unwrap();
+    let output = moncluster_wait::until("the health check", Duration::from_secs(60), || {
+        let output = mon().args(["doctor", "--mon", "a", "--run-dir"]).arg(dev.path("run")).output()?;
+        Ok(String::from_utf8_lossy(&output.stdout).contains("MON_STORE_DELETED: mon c is").then_some(output))
+    })
+    .unwrap();
+    let is_called_ok = String::from_utf8_lossy(&output.stdout).contains("mon.c: ok");
+    assert!(output.status.code() == Some(1) && !is_called_ok, "{output:?}");
+    std::fs::rename(dev.path("moved"), dev.path("mon.c")).unwrap();
+    dev.wait_for_findings("a", &[]);
 }
 
 #[test]

@@ -47,10 +47,16 @@ pub(super) fn run(endpoint: &Endpoint, out: &mut impl Write) -> Result<(), CtlEr
         }
         Output::Table => print(out, &status, &findings, &stall, access, store),
     };
-    match findings.len() + usize::from(stall.is_ok_and(|report| !report.osds.is_empty())) {
+    let has_culprit = stall.is_ok_and(|report| !report.osds.is_empty());
+    match findings.len() + usize::from(has_culprit) + usize::from(has_deleted_store(&status)) {
         0 => printed,
         count => Err(CtlError::Diagnosis(format!("{count} finding(s)"))),
     }
+}
+
+/// A monitor on a deleted store passes every probe of its peers, so only the health check shows it.
+fn has_deleted_store(status: &StatusView) -> bool {
+    status.ready && status.health.checks.contains_key("MON_STORE_DELETED")
 }
 
 /// Names the cause if the monitor that should examine the others is itself the problem.
@@ -79,7 +85,7 @@ fn print(
         if status.ready { format!("quorum {}", status.quorum.names.join(",")) } else { "no quorum".into() };
     writeln!(out, "mon.{} is {}, {quorum}\n", status.name, status.state)?;
     for member in &status.quorum.members {
-        if findings.iter().all(|finding| finding.monitor != member.name) {
+        if !has_deleted_store(status) && findings.iter().all(|finding| finding.monitor != member.name) {
             writeln!(out, "mon.{}: ok", member.name)?;
         }
     }
