@@ -228,8 +228,16 @@ impl Drill {
         self.cluster.monitors[index].process.stop(Signal::TERM).map(drop)
     }
 
+    /// Stops all before it kills the first, so that no daemon reconnects to a monitor that is about to die. If a monitor
+    /// dies between authentication and its `ServerIdent`, Ceph's `MonClient` waits for it until it returns: the
+    /// connection has no features yet, and `MonClient::tick` then applies no keepalive timeout.
     fn kill_monitors(&mut self, except: Option<usize>) {
-        for index in self.cluster.indexes().filter(|index| Some(*index) != except) {
+        let indexes: Vec<_> = self.cluster.indexes().filter(|index| Some(*index) != except).collect();
+        for index in &indexes {
+            // It may not run.
+            let _ = self.cluster.monitors[*index].process.signal(Signal::STOP);
+        }
+        for index in indexes {
             self.cluster.monitors[index].process.kill();
         }
     }
