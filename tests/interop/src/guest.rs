@@ -31,7 +31,8 @@ impl Guest {
     pub fn boot(folder: &Path) -> Result<Self> {
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL"]).args(QEMU.split_whitespace()).current_dir(folder);
-        command.args(["-append", "console=ttyS0 loglevel=1 panic=-1 mitigations=off"]);
+        // On a busy host, the guest misses the timer interrupts that Linux checks at boot, and would panic.
+        command.args(["-append", "console=ttyS0 loglevel=1 panic=-1 mitigations=off no_timer_check"]);
         let mut qemu =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("cannot start QEMU")?;
         let input = qemu.stdin.take().context("no input")?;

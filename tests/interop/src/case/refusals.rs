@@ -59,13 +59,16 @@ pub(crate) fn configuration(world: &World) -> Result<()> {
     let conf = cluster.path("bad.conf");
     fs::write(&conf, "[global\nfsid = ")?;
     expect(start(&cluster, &conf)?, CONFIGURATION, "bad.conf")?;
-    fs::write(&conf, good.replace(&cluster.fsid, "00000000-0000-4000-8000-000000000001"))?;
-    expect(start(&cluster, &conf)?, WRONG_FSID, "fsid")?;
+    let run = |flag: &str, file: &Path, arguments: &[&str]| {
+        let mut run = Command::new("timeout");
+        run.args(["-k", "5", "20"]).arg(cluster.binary()).args(["run", "-n", "a", flag]).arg(file);
+        RunOutcome::run(run.args(arguments), "")
+    };
+    let other_fsid = "00000000-0000-4000-8000-000000000001";
+    expect(run("--conf", &cluster.path("moncluster.conf"), &["--fsid", other_fsid])?, WRONG_FSID, "fsid")?;
     let yaml = cluster.path("bad.yaml");
     fs::write(&yaml, "mon_data: [unclosed")?;
-    let mut run = Command::new("timeout");
-    run.args(["-k", "5", "20"]).arg(cluster.binary()).args(["run", "-n", "a", "-c"]).arg(&yaml);
-    expect(RunOutcome::run(&mut run, "")?, CONFIGURATION, "bad.yaml")?;
+    expect(run("-c", &yaml, &[])?, CONFIGURATION, "bad.yaml")?;
     let port = cluster.mon("a")?.port;
     {
         let _taken = TcpListener::bind(("127.0.0.1", port))?;
@@ -74,8 +77,12 @@ pub(crate) fn configuration(world: &World) -> Result<()> {
     }
     // A child that another worker was just forking may hold the port a moment longer.
     wait::until("the port", Duration::from_secs(5), || Ok(port::is_free(port).then_some(())))?;
+    // Like ceph-mon, it starts with another fsid in ceph.conf, and keeps that of its store.
+    fs::write(cluster.path("moncluster.conf"), good.replace(&cluster.fsid, other_fsid))?;
     cluster.start("a")?;
     cluster.wait_for_quorum(&["a"])?;
+    let warning = format!("the store belongs to cluster {}; it is ignored", cluster.fsid);
+    ensure!(cluster.log("a").contains(&warning), "no warning about the fsid:\n{}", cluster.log_tails());
     expect(start(&cluster, &cluster.path("moncluster.conf"))?, STORE_LOCKED, "mon.a")?;
     // The running monitor was not disturbed.
     cluster.ceph(&["config-key", "get", "kept"])?.prints("here")?.ok().map(drop)
