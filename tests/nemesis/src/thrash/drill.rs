@@ -275,7 +275,17 @@ impl Drill {
             .arg(script)
             .args([function, &self.generation.to_string()])
             .args(self.file_system.map(|_| "cephfs"));
-        self.run_on(self.cluster.client_slot(), python)?.ok()
+        self.run_on(self.cluster.client_slot(), python)?.ok().with_context(|| self.ops_in_flight())
+    }
+
+    /// Returns what the OSDs' operations wait for, which their logs do not show.
+    fn ops_in_flight(&self) -> String {
+        let of_osd = |name: &String| {
+            let socket = self.cluster.folder.join(format!("{name}.asok"));
+            let ops = admin::ask(&socket, &json!({"prefix": "dump_ops_in_flight", "format": "json"}));
+            format!("{name} has in flight: {}", String::from_utf8_lossy(&ops.unwrap_or_default()))
+        };
+        self.osds().iter().map(of_osd).collect::<Vec<_>>().join("; ")
     }
 
     /// Takes a backup on this monitor, or on another if it runs ceph-mon.

@@ -74,12 +74,13 @@ def check(cluster, fs):
     for pool_name, names in ledger["objects"].items():
         assert cluster.pool_exists(pool_name), f"{pool_name} is lost"
         with cluster.open_ioctx(pool_name) as pool:
-            written, listed = set(names), {entry.key for entry in pool.list_objects()}
-            lost = sorted(written - listed)
-            assert not lost, f"{pool_name} has lost {len(lost)} of {len(written)} acknowledged objects: {lost}"
-            assert listed == written, f"{pool_name} has objects of another pool: {listed - written}"
+            written = set(names)
             for name in written:
                 assert pool.read(name) == content(name), f"{name} in {pool_name} has another content"
+            # A listing that times out just ends, so only a read can show that an object is lost.
+            listed = {entry.key for entry in pool.list_objects()}
+            assert listed >= written, f"the listing of {pool_name} has timed out, or lacks {written - listed}"
+            assert listed == written, f"{pool_name} has objects of another pool: {listed - written}"
     with cluster.open_ioctx(SHARED_POOL) as pool:
         for name, snapshot in ledger["snapshots"]:
             assert pool.lookup_snap(name).snap_id == snapshot, f"snapshot {name} has another id"
